@@ -10,13 +10,11 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/test/testutil"
@@ -66,8 +64,7 @@ listen waits
 // startProved starts HAProxy with provedConfig, and returns the addresses in it.
 func startProved(t *testing.T) (map[string]netip.AddrPort, *os.Process) {
 	t.Helper()
-	dir, at := t.TempDir(), map[string]netip.AddrPort{}
-	file, certificate := filepath.Join(dir, "haproxy.cfg"), filepath.Join(dir, "cert.pem")
+	certificate, at := filepath.Join(t.TempDir(), "cert.pem"), map[string]netip.AddrPort{}
 	if err := writeCertificate(certificate); err != nil {
 		t.Fatal(err)
 	}
@@ -75,22 +72,7 @@ func startProved(t *testing.T) (map[string]netip.AddrPort, *os.Process) {
 		at[word[1:]] = testutil.FreePort(t)
 		return at[word[1:]].String()
 	})
-	if err := os.WriteFile(file, []byte(strings.ReplaceAll(text, "CERTIFICATE", certificate)), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	haproxy := exec.Command("haproxy", "-db", "-f", file)
-	if err := haproxy.Start(); err != nil {
-		t.Skip(err)
-	}
-	t.Cleanup(func() { haproxy.Process.Kill(); haproxy.Wait() })
-	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-		if c, err := net.Dial("tcp", at["plain"].String()); err == nil {
-			c.Close()
-			return at, haproxy.Process
-		} else if time.Now().After(end) {
-			t.Fatal(err)
-		}
-	}
+	return at, testutil.StartHAProxy(t, "user", strings.ReplaceAll(text, "CERTIFICATE", certificate)).Process
 }
 
 // serveTCP gives the connections to address to serve, and closes them then.

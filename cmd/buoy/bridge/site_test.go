@@ -171,16 +171,7 @@ func (s *site) startHAProxy(name, line string, args ...string) {
 	b.process.Stdout, b.process.Stderr = &b.log, &b.log
 	s.start(s.host(name), b.process)
 	s.haproxy[name] = b
-	s.wait("HAProxy on "+name, func() bool {
-		err := s.host(name).Do(func() error {
-			c, err := net.Dial("tcp", "127.0.0.1:80")
-			if err == nil {
-				c.Close()
-			}
-			return err
-		})
-		return err == nil
-	})
+	testutil.AwaitHAProxy(s.t, filepath.Join(s.dir, name+".sock"))
 }
 
 func (s *site) host(name string) *wire.Host {

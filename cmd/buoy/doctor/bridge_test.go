@@ -3,11 +3,9 @@ package doctor
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -22,21 +20,8 @@ const elsewhere = "127.0.0.2"
 // startHAProxy starts a HAProxy whose only frontend has these lines.
 func startHAProxy(t *testing.T, frontend ...string) (pid int, stop func()) {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "haproxy.cfg")
-	text := "defaults\n mode http\n timeout client 5s\nfrontend web\n monitor-uri /health\n " + strings.Join(frontend, "\n ") + "\n"
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	haproxy := exec.Command("haproxy", "-db", "-f", file)
-	if err := haproxy.Start(); err != nil {
-		t.Skip(err)
-	}
-	stop = sync.OnceFunc(func() {
-		haproxy.Process.Kill()
-		haproxy.Wait()
-	})
-	t.Cleanup(stop)
-	return haproxy.Process.Pid, stop
+	h := testutil.StartHAProxy(t, "user", "defaults\n mode http\n timeout client 5s\nfrontend web\n monitor-uri /health\n "+strings.Join(frontend, "\n ")+"\n")
+	return h.Pid, h.Stop
 }
 
 // bridgeDoctor examines lb1, whose clients can be relayed to lb2. It has its own /proc and /etc, without a bridge.

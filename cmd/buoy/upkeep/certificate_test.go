@@ -16,7 +16,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -24,7 +23,6 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
-	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -84,42 +82,12 @@ func write(t *testing.T, file string, days int) {
 // the folder of the certificates. It returns the configuration of a buoy that knows no names of sites.
 func serve(t *testing.T, dir, level, words string) *config.Config {
 	t.Helper()
-	run, err := os.MkdirTemp("", "haproxy") // t.TempDir is too long for the path of a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(run) })
 	at := testutil.FreePort(t)
 	defer func(former uint16) { t.Cleanup(func() { https = former }) }(https)
 	https = at.Port()
-	file, socket := filepath.Join(run, "haproxy.cfg"), filepath.Join(run, "sock")
-	text := fmt.Sprintf("global\n stats socket %s level %s\ndefaults\n mode http\n timeout client 5s\n timeout server 5s\n timeout connect 5s\nfrontend web\n bind %s %s\n",
-		socket, level, at, strings.ReplaceAll(words, "DIR", strings.ReplaceAll(dir, " ", `\ `)))
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	haproxy := exec.Command("haproxy", "-db", "-f", file)
-	haproxy.Stderr = t.Output()
-	if err := haproxy.Start(); err != nil {
-		t.Skip("needs haproxy (apt install haproxy):", err)
-	}
-	t.Cleanup(func() {
-		haproxy.Process.Kill()
-		haproxy.Wait()
-	})
-	listens := func() error { return network.Connect(t.Context(), at.String()) } // a connection could reach a server
-	answers := func() error {
-		conn, err := net.Dial("unix", socket)
-		if err == nil {
-			conn.Close()
-		}
-		return err
-	}
-	for start := time.Now(); errors.Join(listens(), answers()) != nil; time.Sleep(10 * time.Millisecond) {
-		if time.Since(start) > 20*time.Second {
-			t.Fatal(listens(), answers())
-		}
-	}
+	socket := testutil.StartHAProxy(t, level, fmt.Sprintf(
+		"defaults\n mode http\n timeout client 5s\n timeout server 5s\n timeout connect 5s\nfrontend web\n bind %s %s\n",
+		at, strings.ReplaceAll(words, "DIR", strings.ReplaceAll(dir, " ", `\ `)))).Socket
 	return &config.Config{
 		Ports: []uint16{80}, FloatingIPs: []netip.Addr{at.Addr()},
 		Checks: []config.Check{{HAProxy: &config.HAProxyCheck{Socket: socket, Request: config.Request{ServerName: "127.0.0.1"}}}},

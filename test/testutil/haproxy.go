@@ -1,0 +1,79 @@
+package testutil
+
+import (
+	"context"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+)
+
+// patience only ends a test that hangs.
+const patience = time.Minute
+
+// HAProxy is a single process of HAProxy.
+type HAProxy struct {
+	*os.Process
+	Socket string // for statistics
+	Stop   func() // kills it, and waits for its end
+}
+
+// StartHAProxy starts HAProxy with a stats socket of this level and the sections in config, and waits until it serves. It
+// runs until the test ends.
+func StartHAProxy(t testing.TB, level, config string) HAProxy {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "haproxy") // t.TempDir is too long for the path of a socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	file, socket := filepath.Join(dir, "haproxy.cfg"), filepath.Join(dir, "sock")
+	if err := os.WriteFile(file, []byte("global\n stats socket "+socket+" level "+level+"\n"+config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "haproxy", "-db", "-f", file)
+	cmd.Stderr = t.Output()
+	if err := cmd.Start(); err != nil {
+		t.Skip("needs haproxy (apt install haproxy):", err)
+	}
+	stop := sync.OnceFunc(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+	t.Cleanup(stop)
+	AwaitHAProxy(t, socket)
+	return HAProxy{cmd.Process, socket, stop}
+}
+
+// AwaitHAProxy waits until HAProxy answers at its stats socket. An open port is not enough: HAProxy opens one after the
+// other, and answers only when all are open.
+func AwaitHAProxy(t testing.TB, socket string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	for err := askHAProxy(ctx, socket); err != nil; err = askHAProxy(ctx, socket) {
+		select {
+		case <-ctx.Done():
+			t.Fatal("HAProxy does not start:", err)
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+}
+
+func askHAProxy(ctx context.Context, socket string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if _, err := io.WriteString(conn, "show info\n"); err != nil {
+		return err
+	}
+	_, err = conn.Read(make([]byte, 1))
+	return err
+}
