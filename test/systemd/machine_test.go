@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,8 +40,8 @@ type machine struct {
 	systemd *sandbox.Process
 	console *os.File
 
-	visitors *visitors      // since its last boot
-	goes     sync.WaitGroup // the visitors' goroutines
+	visitors atomic.Pointer[visitors] // since its last boot
+	goes     sync.WaitGroup           // the visitors' goroutines
 }
 
 // bootMachine starts a machine with a cable to the VPC, on which nothing is configured yet.

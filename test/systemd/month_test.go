@@ -51,6 +51,7 @@ func (s *scene) month() (rows []row) {
 	for _, m := range s.machines {
 		m.visit()
 	}
+	s.prometheus = startPrometheus(s.t, s.machines)
 	s.rest("setup")
 	installed := s.installed()
 	for _, o := range s.operations() {
@@ -67,6 +68,7 @@ func (s *scene) month() (rows []row) {
 	if now := s.installed(); now != installed {
 		s.t.Errorf("this is not what `buoy setup` has installed:\n%s\nbut\n%s", installed, now)
 	}
+	s.prometheus.wokeNobody(s.t)
 	quickest := patience
 	for _, r := range rows {
 		s.t.Logf("%+v", r)
@@ -142,7 +144,8 @@ func (m *machine) stopTook() time.Duration {
 	return time.Duration(ended-began) * time.Microsecond
 }
 
-// rest waits until every machine says that nothing is wrong, and serves its visitors. It finds out which one has the address.
+// rest waits until every machine and Prometheus say that nothing is wrong, and the status pages are open. It finds
+// out which machine has the address.
 func (s *scene) rest(after string) {
 	s.t.Helper()
 	ctx, cancel := patiently(s.t)
@@ -159,8 +162,8 @@ func (s *scene) rest(after string) {
 			switch {
 			case v.Health != view.HealthOK || v.Raft.Tolerates != 1 || a.State != view.AddressClaimed || a.Moving != nil:
 				return fmt.Errorf("%s: %s", m.name, m.try("buoy status"))
-			case !m.visitors.page.Load() || !m.visitors.monitoring.Load():
-				return fmt.Errorf("%s: page %v, monitoring %v", m.name, m.visitors.page.Load(), m.visitors.monitoring.Load())
+			case !m.visitors.Load().page.Load():
+				return fmt.Errorf("%s: the status page is not open", m.name)
 			}
 			i := slices.IndexFunc(s.machines, func(m *machine) bool { return m.name == a.Holder })
 			if s.holder != nil && s.holder != s.machines[i] {
@@ -168,7 +171,7 @@ func (s *scene) rest(after string) {
 			}
 			s.holder = s.machines[i]
 		}
-		return nil
+		return s.prometheus.seesRest(ctx, len(s.machines))
 	})
 	if err != nil {
 		s.t.Fatal(err)

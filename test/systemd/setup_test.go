@@ -89,6 +89,7 @@ type scene struct {
 	certificate string   // of the cloud's API; "": no cloud
 	advice      string   // of setup on the last machine
 	holder      *machine // of the address, when all was last at rest
+	prometheus  prometheus
 	deliver     delivery
 	renewToken  func() // replaces the token on all machines, and revokes the old one; nil: no cloud
 }

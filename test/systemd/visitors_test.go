@@ -19,19 +19,18 @@ import (
 // pages is where a daemon serves its status page and its metrics unless it is told otherwise.
 const pages = "127.0.0.1:7401"
 
-// visitors are the clients that a daemon always has: an open status page, a monitoring system, and connections without a
-// whole request, as browsers and load balancers leave them.
+// visitors are the clients that a daemon always has besides Prometheus: an open status page, and connections without a whole
+// request, as browsers and load balancers leave them.
 type visitors struct {
-	namespace  string      // the file of the machine's network namespace
-	page       atomic.Bool // the page is open and shows the cluster's state
-	monitoring atomic.Bool // the last question was answered
+	namespace string      // the file of the machine's network namespace
+	page      atomic.Bool // the page is open and shows the cluster's state
 }
 
 // visit connects the visitors to the daemon of m. They come again whenever a connection ends, until the machine does.
 func (m *machine) visit() {
 	v := &visitors{namespace: fmt.Sprintf("/proc/%d/ns/net", m.systemd.PID())}
-	m.visitors = v
-	for _, visit := range []func(context.Context) error{v.watch, v.scrape, v.send(""), v.send("GET / HT")} {
+	m.visitors.Store(v)
+	for _, visit := range []func(context.Context) error{v.watch, v.send(""), v.send("GET / HT")} {
 		m.goes.Go(func() {
 			ctx := m.t.Context()
 			for ctx.Err() == nil && !errors.Is(visit(ctx), os.ErrNotExist) {
@@ -47,45 +46,11 @@ func (m *machine) visit() {
 // watch keeps the status page open.
 func (v *visitors) watch(ctx context.Context) error {
 	defer v.page.Store(false)
-	return v.get(ctx, &http.Transport{DialContext: v.dial}, "/events", func(body io.Reader) error {
-		lines := bufio.NewReader(body)
-		for {
-			if _, err := lines.ReadString('\n'); err != nil {
-				return err
-			}
-			v.page.Store(true)
-		}
-	})
-}
-
-// scrape asks for the metrics once a second over one connection, as Prometheus does.
-func (v *visitors) scrape(ctx context.Context) error {
-	defer v.monitoring.Store(false)
-	connection := &http.Transport{DialContext: v.dial}
-	defer connection.CloseIdleConnections()
-	for {
-		err := v.get(ctx, connection, "/metrics", func(body io.Reader) error {
-			_, err := io.Copy(io.Discard, body)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		v.monitoring.Store(true)
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(time.Second):
-		}
-	}
-}
-
-func (v *visitors) get(ctx context.Context, via *http.Transport, path string, read func(io.Reader) error) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+pages+path, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+pages+"/events", nil)
 	if err != nil {
 		return err
 	}
-	resp, err := via.RoundTrip(req)
+	resp, err := (&http.Transport{DialContext: v.dial}).RoundTrip(req)
 	if err != nil {
 		return err
 	}
@@ -93,7 +58,11 @@ func (v *visitors) get(ctx context.Context, via *http.Transport, path string, re
 	if resp.StatusCode != http.StatusOK {
 		return errors.New(resp.Status)
 	}
-	return read(resp.Body)
+	lines := bufio.NewScanner(resp.Body)
+	for lines.Scan() {
+		v.page.Store(true)
+	}
+	return lines.Err()
 }
 
 // send returns a visit that sends text, and then nothing until the daemon ends the connection.

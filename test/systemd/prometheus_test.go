@@ -1,0 +1,127 @@
+package systemd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/test/testutil"
+)
+
+// prometheus is the address of a Prometheus that asks all machines once a second, and has the alert rules of examples/.
+type prometheus string
+
+func startPrometheus(t *testing.T, machines []*machine) prometheus {
+	t.Helper()
+	var targets []string
+	for _, m := range machines {
+		targets = append(targets, m.tunnel())
+	}
+	rules, err := filepath.Abs("examples/prometheus/buoy.rules.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, address := t.TempDir(), testutil.FreePort(t).String()
+	config := fmt.Sprintf(`global: {scrape_interval: 1s, evaluation_interval: 1s}
+rule_files: [%q]
+scrape_configs: [{job_name: buoy, static_configs: [{targets: ["%s"]}]}]
+`, rules, strings.Join(targets, `", "`))
+	if err := os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(context.Background(), "prometheus", "--log.level=warn", "--config.file=prometheus.yml",
+		"--storage.tsdb.path=data", "--web.listen-address="+address)
+	cmd.Dir, cmd.Stderr = dir, t.Output()
+	process, err := sandbox.StartProcess(cmd, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(process.Kill)
+	return prometheus(address)
+}
+
+// query returns the labels of the series that a query finds.
+func (p prometheus) query(ctx context.Context, query string) (found []map[string]string, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+string(p)+"/api/v1/query?query="+url.QueryEscape(query), nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s: %s", query, resp.Status)
+	}
+	var answer struct {
+		Data struct {
+			Result []struct{ Metric map[string]string }
+		}
+	}
+	err = json.NewDecoder(resp.Body).Decode(&answer)
+	for _, series := range answer.Data.Result {
+		found = append(found, series.Metric)
+	}
+	return found, err
+}
+
+// seesRest returns an error unless so many members answer Prometheus, and no rule is about to fire.
+func (p prometheus) seesRest(ctx context.Context, members int) error {
+	if up, err := p.query(ctx, "up == 1"); err != nil || len(up) != members {
+		return fmt.Errorf("only these answer Prometheus: %v, %w", up, err)
+	}
+	if pending, err := p.query(ctx, `ALERTS{alertstate="pending"}`); err != nil || len(pending) > 0 {
+		return fmt.Errorf("alerts are pending: %v, %w", pending, err)
+	}
+	return nil
+}
+
+// wokeNobody wants no alert to have fired.
+func (p prometheus) wokeNobody(t *testing.T) {
+	t.Helper()
+	if fired, err := p.query(t.Context(), `count_over_time(ALERTS{alertstate="firing"}[1d])`); err != nil || len(fired) > 0 {
+		t.Errorf("alerts have fired: %v, %v", fired, err)
+	}
+}
+
+// tunnel returns an address here that leads to the pages of m's daemon, as `ssh -L` does.
+func (m *machine) tunnel() string {
+	m.t.Helper()
+	ctx := m.t.Context()
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	m.must(err)
+	context.AfterFunc(ctx, func() { _ = l.Close() })
+	m.goes.Go(func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			m.goes.Go(func() { m.visitors.Load().relay(ctx, c) })
+		}
+	})
+	return l.Addr().String()
+}
+
+// relay connects a client with the daemon until one of them closes its connection.
+func (v *visitors) relay(ctx context.Context, client net.Conn) {
+	defer client.Close()
+	daemon, err := v.dial(ctx, "tcp", pages)
+	if err != nil {
+		return
+	}
+	end := func() { _, _ = client.Close(), daemon.Close() }
+	defer context.AfterFunc(ctx, end)()
+	var both sync.WaitGroup
+	both.Go(func() { _, _ = io.Copy(daemon, client); end() })
+	both.Go(func() { _, _ = io.Copy(client, daemon); end() })
+	both.Wait()
+}
