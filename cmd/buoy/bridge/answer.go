@@ -21,7 +21,8 @@ func (n notServed) Error() string { return string(n) }
 
 func (n notServed) Is(err error) bool { return err == ErrNotServed }
 
-// errSpeaksFirst means that the port cannot be tested.
+// errSpeaksFirst means that the port cannot be tested. The bridge never tries again: MySQL adds up connections without a
+// login, however rare they are, and on a balancer without the address no client resets that count.
 var errSpeaksFirst = remedy.Add(notServed("the server speaks first there, as with SMTP or MySQL"),
 	"such a port cannot be tested, and its clients are not relayed")
 

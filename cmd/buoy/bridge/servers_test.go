@@ -15,13 +15,14 @@ import (
 )
 
 // TestServersAreLeftAlone: a server behind HAProxy in TCP mode gets requests of the bridge only after a change of HAProxy,
-// whether that runs here or on another machine. On a busy machine, a request may be repeated.
+// whether that runs here or on another machine. One that speaks first gets none again: MySQL adds up such connections for
+// months. On a busy machine, a request may be repeated.
 func TestServersAreLeftAlone(t *testing.T) {
 	t.Parallel()
 	const times = 10
 	at, _ := startProved(t)
 	count := serveCounted(t, at)
-	expect := func(when string, test func()) {
+	expect := func(when string, test func(), spared string) {
 		t.Helper()
 		for _, n := range count {
 			n.Store(0)
@@ -30,7 +31,10 @@ func TestServersAreLeftAlone(t *testing.T) {
 			test()
 		}
 		for name, n := range count {
-			if got := n.Load(); got == 0 || got > times/2 {
+			switch got := n.Load(); {
+			case name == spared && got > 0:
+				t.Errorf("%s, the server %s has got %d connections again", when, name, got)
+			case name != spared && (got == 0 || got > times/2):
 				t.Errorf("%s, the server %s has got %d connections in %d tests, want one or a few", when, name, got, times)
 			}
 		}
@@ -43,19 +47,19 @@ func TestServersAreLeftAlone(t *testing.T) {
 		targets.testDue(t.Context(), now)
 	}
 	targets.set([]peer{lb2})
-	expect("at first", there)
+	expect("at first", there, "")
 	lb2.process++
 	targets.set([]peer{lb2})
-	expect("after a reload", there)
+	expect("after a reload", there, "smtp")
 	if len(targets.at(web.Port())) == 0 || len(targets.at(mail.Port(), silent.Port())) > 0 {
 		t.Errorf("the targets are not only that with TLS: %v", targets.at(targets.ports...))
 	}
 
 	local := dialects{prover: prover{lost: true}, known: map[netip.AddrPort]dialect{}, tried: map[netip.AddrPort]int{}}
 	here := func() { local.find(t.Context(), lb2.process, []netip.AddrPort{mail, web, silent}) }
-	expect("from here", here)
+	expect("from here", here, "")
 	lb2.process++
-	expect("from here, after a reload", here)
+	expect("from here, after a reload", here, "smtp")
 }
 
 // serveCounted runs the servers of provedConfig, and counts the connections of each.

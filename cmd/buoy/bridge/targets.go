@@ -219,7 +219,7 @@ func (t *targets) due(now time.Time) map[netip.AddrPort]proof {
 			if !tested {
 				last.how.tls = port == 443
 			}
-			if p.healthy && !last.due.After(now) {
+			if p.healthy && !last.due.After(now) && !errors.Is(last.err, errSpeaksFirst) {
 				due[address] = last
 			}
 		}
