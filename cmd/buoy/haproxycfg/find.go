@@ -147,7 +147,8 @@ func (r *Running) hasVariables() bool {
 }
 
 // ownVariable matches the variables that HAProxy and systemd set for the process itself.
-var ownVariable = regexp.MustCompile(`^(HAPROXY_(STARTUP_VERSION|LOCALPEER|CFGFILES|MWORKER\w*|CLI|MASTER_CLI|PROCESSES)|NOTIFY_SOCKET)=`)
+var ownVariable = regexp.MustCompile(`^(NOTIFY_SOCKET|HAPROXY_(` +
+	`STARTUP_VERSION|BRANCH|STARTUPLOGS_FD|LOAD_SUCCESS|LOCALPEER|CFGFILES|MWORKER\w*|CLI|MASTER_CLI|PROCESSES))=`)
 
 // environment returns the variables that the file may use.
 func environment(p proc.Process) []string {
