@@ -18,8 +18,7 @@ func main() {
 	// The first signal stops the command in order, the second one ends it at once.
 	context.AfterFunc(ctx, stop)
 	root := newRootCommand()
-	cmd, err := root.ExecuteContextC(ctx)
-	err = forMonitoring(cmd, os.Args, err)
+	err := forMonitoring(root.OutOrStdout(), os.Args, root.ExecuteContext(ctx))
 	output.Error(daemon.ForJournal(root.ErrOrStderr()), err)
 	if q, ok := root.ErrOrStderr().(*daemon.LogQueue); ok {
 		q.Close()
