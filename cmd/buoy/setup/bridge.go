@@ -40,13 +40,20 @@ func (s *Setup) Bridge(ctx context.Context) error {
 	s.showRules(p.haproxy)
 	if len(p.haproxy.Added) == 0 {
 		s.say("haproxy.cfg has the lines for the bridge.")
-	} else if err := s.confirmBridge(ctx, m, p); err != nil || s.Print {
+	} else {
+		err = s.confirmBridge(ctx, m, p)
+	}
+	if err != nil || s.Print {
 		return err
 	}
 	if err := s.changeHAProxy(ctx, m, p); err != nil {
 		return err
 	}
-	return startBridge(ctx)
+	if err := startBridge(ctx); err != nil {
+		return err
+	}
+	s.say("  the bridge is enabled\n\nWhen all balancers have one, see whether it can relay clients:\n\n    sudo buoy doctor")
+	return nil
 }
 
 // confirmBridge says what the lines change for the other balancers, and asks for permission.
