@@ -94,9 +94,10 @@ func TestCommandsExist(t *testing.T) {
 	}
 }
 
-// TestMessagesNamePagesOfThePackages: a message names a page by its path in the packages, and there is such a page.
+// TestMessagesNamePagesOfThePackages: a message names a page or an example by its path in the packages, and there is such
+// a file.
 func TestMessagesNamePagesOfThePackages(t *testing.T) {
-	named, count := regexp.MustCompile(`(?:\\n)?([\w/]*)\bdocs/([\w-]+\.md)`), 0
+	named, count := regexp.MustCompile(`(?:\\n)?([\w/]*)\b((?:docs|examples)/[\w./-]*\w)`), 0
 	for _, folder := range []string{"../assigner", "../cluster", "../cmd", "../fsm", "../healthcheck", "../internal"} {
 		err := filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
@@ -106,8 +107,8 @@ func TestMessagesNamePagesOfThePackages(t *testing.T) {
 				message, _, _ := strings.Cut(line, "// ")
 				for _, m := range named.FindAllStringSubmatch(message, -1) {
 					count++
-					if _, err := os.Stat(m[2]); err != nil || m[1] != "/usr/share/doc/buoy/" {
-						t.Errorf("%s names %s: want /usr/share/doc/buoy/docs/PAGE.md", path, m[0])
+					if _, err := os.Stat("../" + m[2]); err != nil || m[1] != "/usr/share/doc/buoy/" {
+						t.Errorf("%s names %s: want a file in /usr/share/doc/buoy", path, m[0])
 					}
 				}
 			}

@@ -33,7 +33,8 @@ func checkCapabilities() error {
 	}
 	if len(missing) > 0 {
 		names := strings.Join(missing, " and ")
-		return &SetupError{fmt.Errorf("this process lacks %s: under systemd, AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW and the same CapabilityBoundingSet= (examples/buoy.service.d/layer2.conf)", names)}
+		return &SetupError{fmt.Errorf("this process lacks %s: under systemd, AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW "+
+			"and the same CapabilityBoundingSet= (/usr/share/doc/buoy/examples/buoy.service.d/layer2.conf)", names)}
 	}
 	return nil
 }

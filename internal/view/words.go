@@ -100,7 +100,11 @@ func (m Member) ChecksText() string {
 
 // VotersText returns how many voters answer, how many are needed, and how many can still fail.
 func (s Status) VotersText() string {
-	text := fmt.Sprintf("%d of %d answer, %d are needed", s.answering(), s.Raft.Voters, s.Raft.Quorum)
+	needed := fmt.Sprintf("%d are needed", s.Raft.Quorum)
+	if s.Raft.Quorum == 1 {
+		needed = "1 is needed"
+	}
+	text := fmt.Sprintf("%d of %d answer, %s", s.answering(), s.Raft.Voters, needed)
 	if s.Raft.Leader != "" { // without a leader the majority may already be lost
 		text += fmt.Sprintf("; survives the loss of %d", s.Raft.Tolerates)
 		if n := s.Raft.Voters; n > 2 && n%2 == 0 {

@@ -192,7 +192,7 @@ func IsHostPort(v string) bool {
 // noMonitor is the warning for a check of the stats socket alone, and giveMonitor its remedy.
 const (
 	noMonitor   = "%s: kind haproxy without monitor: a stats socket whose slots are taken looks like a hang, and a disabled frontend goes unnoticed"
-	giveMonitor = "give a monitor-uri as in examples/haproxy.cfg"
+	giveMonitor = "give a monitor-uri as in /usr/share/doc/buoy/examples/haproxy.cfg"
 )
 
 // checkKeys checks the rules between the keys of a check.

@@ -188,7 +188,7 @@ func Load(path string) (*Config, error) {
 func advise(path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w; name another file with --config, or start from examples/buoy.yaml", err)
+		return fmt.Errorf("%w; name another file with --config, or start from /usr/share/doc/buoy/examples/buoy.yaml", err)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w; it holds no secrets, and the daemon's user has to read it: chmod 644 %s", err, path)
 	}

@@ -94,8 +94,8 @@ func (d *document) mapping(data []byte) *ast.MappingNode {
 	// finish finds duplicate keys, and reports them together with other problems.
 	tokens, tooDeep := tokenize(text)
 	if tooDeep != nil {
-		d.fail(tooDeep.Position, "found more than %d nested lists or mappings, or %d keys; allowed: those of examples/buoy.yaml; look for an unclosed [ or {",
-			maxDepth, maxKeys)
+		d.fail(tooDeep.Position, "found more than %d nested lists or mappings, or %d keys; "+
+			"allowed: those of /usr/share/doc/buoy/examples/buoy.yaml; look for an unclosed [ or {", maxDepth, maxKeys)
 		return nil
 	}
 	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
@@ -111,7 +111,7 @@ func (d *document) mapping(data []byte) *ast.MappingNode {
 	}
 	switch {
 	case len(bodies) == 0:
-		d.fail(nil, "is empty; cluster, node, floating_ips and provider are required: start from examples/buoy.yaml")
+		d.fail(nil, "is empty; cluster, node, floating_ips and provider are required: start from /usr/share/doc/buoy/examples/buoy.yaml")
 		return nil
 	case len(bodies) > 1:
 		d.fail(at(bodies[1]), "a second YAML document; only one is allowed")
@@ -119,7 +119,7 @@ func (d *document) mapping(data []byte) *ast.MappingNode {
 	}
 	top, ok := bodies[0].(*ast.MappingNode)
 	if !ok {
-		d.fail(at(bodies[0]), "found %s; allowed: keys with values, as in examples/buoy.yaml", describe(bodies[0]))
+		d.fail(at(bodies[0]), "found %s; allowed: keys with values, as in /usr/share/doc/buoy/examples/buoy.yaml", describe(bodies[0]))
 	}
 	return top
 }

@@ -276,7 +276,7 @@ func TestTextThatIsNoConfiguration(t *testing.T) {
 		"":                    "buoy.yaml: is empty; cluster, node, floating_ips and provider are required",
 		"# nothing\n---\n":    "buoy.yaml: is empty",
 		"~":                   "buoy.yaml: is empty",
-		"- a\n":               "buoy.yaml:1:1: found a list; allowed: keys with values, as in examples/buoy.yaml",
+		"- a\n":               "buoy.yaml:1:1: found a list; allowed: keys with values, as in /usr/share/doc/buoy/examples/buoy.yaml",
 		"hello":               `buoy.yaml:1:1: found "hello"; allowed: keys with values`,
 		"a: b # f\xfcr\n":     "buoy.yaml: is not UTF-8 text, first on line 1",
 		"a: \"\x1b[31m\x07\"": "buoy.yaml:1:1: contains an invisible character (U+001B)",

@@ -133,5 +133,5 @@ func checkRemedy(c config.Check, r healthcheck.Result, user string) string {
 	case "saturated":
 		return "raise that limit in haproxy.cfg if these are clients, not an attack"
 	}
-	return "set monitor: to a monitor-uri of the frontend that serves, as in examples/haproxy.cfg"
+	return "set monitor: to a monitor-uri of the frontend that serves, as in /usr/share/doc/buoy/examples/haproxy.cfg"
 }

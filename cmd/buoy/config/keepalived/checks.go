@@ -76,7 +76,7 @@ func (c *conversion) check(t check, names map[string]bool) {
 	switch {
 	case process == "haproxy":
 		c.key(4, "haproxy:", "also detects hangs, and checks 5 times a second (%s)", where)
-		c.key(6, `monitor: ""`, "TODO: the URL of a monitor-uri. For it and the stats socket: examples/haproxy.cfg")
+		c.key(6, `monitor: ""`, "TODO: the URL of a monitor-uri. For it and the stats socket: /usr/share/doc/buoy/examples/haproxy.cfg")
 		c.softWeight()
 		weightNote = "a dead HAProxy only lowers the priority; without a weight the address moves"
 	case process != "":

@@ -15,7 +15,8 @@ provider:
 checks:
   - name: chk_haproxy
     haproxy:                        # also detects hangs, and checks 5 times a second (assign-ip.conf:13)
-      monitor: ""                   # TODO: the URL of a monitor-uri. For it and the stats socket: examples/haproxy.cfg
+      # TODO: the URL of a monitor-uri. For it and the stats socket: /usr/share/doc/buoy/examples/haproxy.cfg
+      monitor: ""
 
 # no alerts: without smtp_alert, keepalived sends nothing to notification_email (assign-ip.conf:4)
 

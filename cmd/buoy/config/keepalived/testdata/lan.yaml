@@ -17,7 +17,8 @@ provider:
 checks:
   - name: chk_haproxy
     haproxy:                        # also detects hangs, and checks 5 times a second (lan.conf:3)
-      monitor: ""                   # TODO: the URL of a monitor-uri. For it and the stats socket: examples/haproxy.cfg
+      # TODO: the URL of a monitor-uri. For it and the stats socket: /usr/share/doc/buoy/examples/haproxy.cfg
+      monitor: ""
     weight: 2                       # a dead HAProxy only lowers the priority; without a weight the address moves
 
 # Not needed here: virtual_router_id (lan.conf:12)
