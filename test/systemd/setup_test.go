@@ -158,13 +158,16 @@ func (s *scene) setUp() {
 	s.served("lb1")
 }
 
+// ofOthers matches the notes of apt, in the words of Debian 12 and 13, and lines that quote the cloud.
+var ofOthers = regexp.MustCompile(`^N(otice)?: |the API answers`)
+
 // fits wants no line of buoy that is wider than the terminal, and no token.
 func (m *machine) fits(shown string) {
 	m.t.Helper()
 	_, own, _ := strings.Cut(shown, "\nSetting up buoy ")
 	for line := range strings.Lines(own) {
 		columns := utf8.RuneCountInString(strings.TrimRight(line, "\n"))
-		if columns > 80 && !strings.HasPrefix(line, "N: ") && !strings.Contains(line, "the API answers") { // apt's notes, and quotes
+		if columns > 80 && !ofOthers.MatchString(line) {
 			m.t.Errorf("%s: a line of %d columns: %s", m.name, columns, line)
 		}
 	}
