@@ -78,7 +78,7 @@ func TestRootRunsOnlyWhatNobodyElseMayChange(t *testing.T) {
 	if err := root(link); err != nil {
 		t.Error(err)
 	}
-	chmod(t, dir, 0o777)
+	chmod(t, dir, 0o757)
 	wants(t, root(path), "chmod o-w "+dir)
 	wants(t, root(link), "chmod o-w "+dir)
 	chmod(t, dir, os.ModeSticky|0o777)
@@ -91,7 +91,7 @@ func TestRootRunsOnlyWhatNobodyElseMayChange(t *testing.T) {
 	if err := os.Mkdir(open, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	chmod(t, open, 0o777)
+	chmod(t, open, 0o757)
 	if err := os.Symlink(path, filepath.Join(open, "middle")); err != nil {
 		t.Fatal(err)
 	}

@@ -90,7 +90,9 @@ func TestSystemdCredentials(t *testing.T) {
 	wantProblem(t, p, "mode 0440")
 	t.Setenv("CREDENTIALS_DIRECTORY", dir+"/")
 	for mode, problem := range map[os.FileMode]string{0o440: "", 0o444: "mode 0444", 0o460: "mode 0460"} {
-		write(t, p.Path, "hush\n", mode)
+		if err := os.Chmod(p.Path, mode); err != nil {
+			t.Fatal(err)
+		}
 		wantProblem(t, p, problem)
 	}
 }

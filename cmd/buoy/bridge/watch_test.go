@@ -75,9 +75,8 @@ func TestLostClientsAreReset(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dropAll := []unix.SockFilter{{Code: unix.BPF_RET | unix.BPF_K}}
 	failed := raw.Control(func(fd uintptr) {
-		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &dropAll[0]})
+		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, 255) // it drops all packets; a filter needs root
 	})
 	if err := errors.Join(failed, err); err != nil {
 		t.Fatal(err)
