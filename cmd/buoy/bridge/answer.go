@@ -58,6 +58,8 @@ func recognize(first []byte) error {
 		return nil
 	case string(first[:len(alert)]) == alert:
 		return notServed("TLS instead of HTTP")
+	case first[0] == '<':
+		return notServed("an error page without an HTTP header")
 	}
 	return errSpeaksFirst
 }
@@ -77,7 +79,7 @@ func (d dialect) outcome(err error) error {
 		return fmt.Errorf("no answer in %s: %w", protocol, os.ErrDeadlineExceeded)
 	case failed && remote.Op == "remote error":
 		return errAlert
-	case foreign && recognize(other.RecordHeader[:]) != nil:
+	case foreign && errors.Is(recognize(other.RecordHeader[:]), errSpeaksFirst):
 		return errSpeaksFirst
 	case foreign:
 		return notServed("HTTP instead of TLS")

@@ -190,3 +190,22 @@ func TestProveDoesNotTrustAlerts(t *testing.T) {
 		}
 	}
 }
+
+// TestErrorPageIsNoGreeting: some web servers answer the header with a bare page if HAProxy passes it on. They must be asked
+// again when HAProxy has its line.
+func TestErrorPageIsNoGreeting(t *testing.T) {
+	address := serveTCP(t, "127.0.0.1:0", func(conn net.Conn) {
+		r := bufio.NewReader(conn)
+		answer := "<html>Bad request</html>"
+		if first, _ := r.Peek(len("GET")); string(first) == "GET" {
+			answer = "HTTP/1.0 200 OK\r\n\r\n"
+		}
+		io.WriteString(conn, answer)
+		io.Copy(io.Discard, r)
+	})
+	for _, first := range []dialect{{}, {tls: true}} {
+		if _, err := (prover{path: "/"}).prove(t.Context(), address, first); !errors.Is(err, ErrNoHeader) {
+			t.Errorf("first %+v: %v", first, err)
+		}
+	}
+}
