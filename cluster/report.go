@@ -22,6 +22,9 @@ func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duratio
 	n.wakeUp()
 }
 
+// Demand returns which backends clients use, as far as this node's log says. The caller must not change the result.
+func (n *Node) Demand() fsm.Demand { return n.replica.FSM.Demand() }
+
 func (n *Node) logVerdict(r fsm.Report, detect time.Duration) {
 	m, _ := n.self.get()
 	n.logEvent("verdict", "health", r.Health, "priority", r.Priority, "base", m.Priority, "detect", detect)
@@ -127,9 +130,12 @@ func (s *selfReport) change(do func(r *fsm.Report)) (r fsm.Report, changed bool)
 	old := s.report
 	do(&s.report)
 	// A new check has nothing to say yet.
-	same := len(old.Checks) != len(s.report.Checks) || slices.EqualFunc(old.Checks, s.report.Checks, fsm.Check.SameBackends)
-	old.Checks = s.report.Checks
-	if changed = !same || !reflect.DeepEqual(old, s.report); changed {
+	sameMissing := len(old.Checks) != len(s.report.Checks) ||
+		slices.EqualFunc(old.Checks, s.report.Checks, func(a, b fsm.Check) bool { return slices.Equal(a.Missing, b.Missing) })
+	sameService := old.Service.Same(s.report.Service)
+	old.Checks, old.Service = s.report.Checks, s.report.Service
+	changed = !sameMissing || !sameService || !reflect.DeepEqual(old, s.report)
+	if changed {
 		s.report.Seq++
 	}
 	return s.report, changed
@@ -140,7 +146,7 @@ func (s *selfReport) setChecks(checks []fsm.Check, returning bool, detect time.D
 	return s.change(func(r *fsm.Report) {
 		was := *r
 		r.Health, r.Priority = fsm.Assess(s.member.Priority, checks)
-		r.Checks, r.Returning = slices.Clone(checks), returning
+		r.Checks, r.Service, r.Returning = slices.Clone(checks), fsm.ServiceOf(checks), returning
 		if r.Health != was.Health || r.Priority != was.Priority || r.Returning != was.Returning {
 			r.Detect = detect
 		}
@@ -200,7 +206,7 @@ type Policy struct {
 // SetPolicy changes this node's policy soon, between two steps of the loop.
 func (n *Node) SetPolicy(p Policy) {
 	n.post(func(l *loop) {
-		l.ports = p.Ports
+		l.ports.Store(&p.Ports)
 		r, changed := l.self.setPolicy(p)
 		if !changed {
 			return

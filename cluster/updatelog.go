@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -27,13 +28,13 @@ const (
 
 // updateLog commits what the log does not say yet. The next step repeats what has failed. It returns when to try again;
 // zero if it need not wait.
-func (l *loop) updateLog(now time.Time) time.Time {
+func (l *loop) updateLog(v fsm.View, now time.Time) time.Time {
 	t := l.lead
 	if t.writing || t.handingOver || now.Before(t.writeAt) {
 		return time.Time{}
 	}
 	moves := len(t.unlogged)
-	commands := append(l.missing(l.replica.State(), now), t.unlogged...)
+	commands := slices.Concat(l.missing(l.replica.State(), now), fsm.BackendEntries(v, now), t.unlogged)
 	switch after := t.orderedAt.Add(afterOrder); {
 	case len(commands) == 0:
 		return time.Time{}
@@ -119,7 +120,7 @@ func missingOf(s fsm.State, m fsm.Member, r fsm.Report) []fsm.Command {
 	if s.Members[m.ID] != m {
 		out = append(out, fsm.Command{Member: &m})
 	}
-	if old := s.Reports[m.ID]; old.Boot != r.Boot || old.Seq < r.Seq {
+	if r.Supersedes(s.Reports[m.ID]) {
 		out = append(out, fsm.Command{Report: &r})
 	}
 	return out

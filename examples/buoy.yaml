@@ -80,7 +80,7 @@ checks:                             # default: this one; the other kinds are in 
       server_name: ""               # of https: the name in the certificate; default: host
       ca_file: ""                   # certificates to trust, PEM; default: the system's
       insecure: false               # true: accept any certificate
-      soft_weight: -20              # -253..0; for each backend without a working server; 0 = warn only.
+      soft_weight: -20              # -253..0; if clients miss a backend that a standby serves; 0 = warn only.
                                     # Moves nothing where priorities are 20 or more apart
     interval: 200ms                 # 20ms..1h; these four defaults differ by kind
     timeout: 250ms                  # 10ms..1m; haproxy: 100ms and more, or reloads may fail it

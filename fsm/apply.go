@@ -37,6 +37,8 @@ func (s State) clone() State {
 	}
 	s.Claims = maps.Clone(s.Claims)
 	s.Drains = maps.Clone(s.Drains)
+	s.Excuses = maps.Clone(s.Excuses)
+	s.Demand.Backends = slices.Clone(s.Demand.Backends)
 	s.Absences = maps.Clone(s.Absences)
 	s.Absentees = slices.Clone(s.Absentees)
 	s.Orders = maps.Clone(s.Orders)
@@ -89,6 +91,12 @@ func (s *State) apply(c Command, term uint64) Applied {
 		s.Paused = cmp.Or(s.Paused, c.Pause) // the first one says since when
 	case c.Resume != nil:
 		s.Paused = nil
+	case c.Demand != nil:
+		s.Demand = *c.Demand
+	case c.FailedTrial != nil:
+		s.FailedTrial = *c.FailedTrial
+	case c.Excuse != nil:
+		s.putExcuse(*c.Excuse)
 	}
 	return Applied{}
 }
@@ -118,6 +126,7 @@ func (s *State) removeMember(id string) {
 	delete(s.Reports, id)
 	delete(s.Drains, id)
 	delete(s.Absences, id)
+	delete(s.Excuses, id)
 	if s.Pinned == id {
 		s.Pinned = ""
 	}
@@ -139,7 +148,7 @@ func (s *State) putReport(r Report) Applied {
 	if _, ok := s.Members[r.Member]; !ok {
 		return warn("a report of %q, which is no member", r.Member)
 	}
-	if old, ok := s.Reports[r.Member]; !ok || old.Boot != r.Boot || old.Seq < r.Seq {
+	if old, ok := s.Reports[r.Member]; !ok || r.Supersedes(old) {
 		s.Reports[r.Member] = r
 	}
 	return Applied{}

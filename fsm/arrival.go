@@ -28,6 +28,12 @@ func (c Command) arrive(at time.Time) {
 		c.Drain.Arrival = a
 	case c.Refusal != nil:
 		c.Refusal.Arrival = a
+	case c.Demand != nil:
+		c.Demand.Arrival = a
+	case c.FailedTrial != nil:
+		c.FailedTrial.Arrival = a
+	case c.Excuse != nil:
+		c.Excuse.Arrival = a
 	case c.Transition != nil:
 		c.Transition.Arrival = a
 	case c.Handover != nil:

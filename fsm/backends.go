@@ -2,99 +2,175 @@ package fsm
 
 import (
 	"cmp"
-	"math"
 	"slices"
+	"strconv"
+	"strings"
+	"time"
 )
 
-// Backends says which backends of a balancer do not work. Each list has at most 8 names, in order.
-type Backends struct {
-	// Missing have had no working server for some seconds; backup servers do not count. Count is their number.
-	Missing []string `json:"missing,omitempty"`
-	Count   int      `json:"count,omitempty"`
-	// Unproven is the number of the others that have no working server now, or had none some seconds ago.
-	Unproven int `json:"unproven,omitempty"`
-	// Failing are those whose clients get errors, and Backup those whose clients are served by backup servers.
-	Failing []string `json:"failing,omitempty"`
-	Backup  []string `json:"backup,omitempty"`
-	// Weight is what each of Missing may cost of the priority.
-	Weight int `json:"weight,omitempty"`
+// BrokenAfter is how long a backend must be without a working server until it counts as broken, and how long it must work
+// again until it counts as working. Balancers notice a failure that they share at different times.
+const BrokenAfter = 5 * time.Second
+
+// BackendState says whether a balancer can serve the clients of a backend.
+type BackendState string
+
+// The states of a backend.
+const (
+	// BackendWorks: a server has passed its latest check, or has no check.
+	BackendWorks BackendState = "works"
+	// BackendUnknown: its servers are going down, coming up, or have not been checked since a reload.
+	BackendUnknown BackendState = "unknown"
+	// BackendBroken: it has had no working server for BrokenAfter.
+	BackendBroken BackendState = "broken"
+	// BackendShut: an operator has put its regular servers into maintenance, or drains them.
+	BackendShut BackendState = "shut"
+	// BackendAbsent: the configuration has no such backend, or it is unpublished.
+	BackendAbsent BackendState = "absent"
+)
+
+// Backend is what one balancer knows about a backend, or about one of the clients' ports.
+type Backend struct {
+	// Name is the name in haproxy.cfg, or "port 443". Balancers are compared by this name.
+	Name  string       `json:"name"`
+	Port  bool         `json:"port,omitempty"`
+	State BackendState `json:"state"`
+	// Size is how many answers its servers have sent. An answer counts half as much after each SizeHalfLife.
+	Size int `json:"size,omitempty"`
+	// Used says that clients have used it within UsedFor: a server has answered, a connection was open, or five requests
+	// have failed.
+	Used bool `json:"used,omitempty"`
+	// Proven says that a server has answered or passed a check within a day. Only what has worked can fail.
+	Proven bool `json:"proven,omitempty"`
+	// Backup says that only backup servers are left.
+	Backup bool `json:"backup,omitempty"`
+	// Observed says that HAProxy has taken a server out because of the clients' requests (`observe`).
+	Observed bool `json:"observed,omitempty"`
+	// Missed says that a client has got an error or a backup server, recently and since the regular servers are gone.
+	Missed bool `json:"missed,omitempty"`
+	// Errors says that it has servers, and that several requests have failed recently.
+	Errors bool `json:"errors,omitempty"`
+	// Failing says that every request has failed for some seconds.
+	Failing bool `json:"failing,omitempty"`
 }
 
-// SameBackends reports whether both checks miss the same backends. Unproven ones may differ.
-func (c Check) SameBackends(o Check) bool {
-	a, b := cmp.Or(c.Backends, &Backends{}), cmp.Or(o.Backends, &Backends{})
-	return a.Count == b.Count && slices.Equal(a.Missing, b.Missing) && slices.Equal(a.Failing, b.Failing) && slices.Equal(a.Backup, b.Backup)
+// Service is what a balancer's HAProxy does for clients. It has only facts about that balancer: see Judge for what follows
+// from them. A Service is never changed after it was reported.
+type Service struct {
+	// Backends has the clients' ports, all backends of the Demand, and some others that are busy or do not work.
+	Backends []Backend `json:"backends,omitempty"`
+	// Overdue says that HAProxy does not list its backends at present, so that Backends is out of date.
+	Overdue bool `json:"overdue,omitempty"`
+	// Empty says that no backend has a server.
+	Empty bool `json:"empty,omitempty"`
+	// Stopped says that servers have stopped answering, and that HAProxy now finds no backend for any request.
+	Stopped bool `json:"stopped,omitempty"`
+	// Dead says that HAProxy has ended or hangs. Backends is what it served before.
+	Dead bool `json:"dead,omitempty"`
+	// SoftWeight is what it costs the holder if clients miss a backend that a standby serves.
+	SoftWeight int `json:"soft_weight,omitempty"`
+	// Lowered says that the balancer has added SoftWeight to its own priority, because no checked server works or because
+	// MonitorFails: its monitor URL answers 503.
+	Lowered      bool `json:"lowered,omitempty"`
+	MonitorFails bool `json:"monitor_fails,omitempty"`
 }
 
-// Weigh returns the members with the priorities by which Place compares them: each backend that a balancer misses costs its
-// soft_weight. Only those count that it misses more than the best eligible balancer, because a move would not bring back
-// the others. While one of an older build does not say what it misses, the priorities stay as they are.
-func Weigh(members []Candidate) []Candidate {
-	out := slices.Clone(members) // callers change the result
-	fewest, failing := math.MaxInt, false
-	for _, c := range members {
-		switch b, known := c.Report.backends(); {
-		case !eligible(c):
-		case known:
-			fewest = min(fewest, b.Count)
-		case slices.ContainsFunc(c.Report.Checks, Check.counted): // its monitor URL answers 503: it is no better choice
-			failing = true
-		default:
-			return out
+// ServiceOf returns the Service of a balancer with these checks; nil if none of them asks HAProxy. Of several HAProxies, the
+// first living one that has a backend speaks for that backend.
+func ServiceOf(checks []Check) *Service {
+	var parts []Service
+	for _, c := range checks {
+		if c.Service != nil {
+			parts = append(parts, *c.Service)
 		}
 	}
-	for i, c := range out {
-		if b, known := c.Report.backends(); known && eligible(c) && c.Member.Priority != OwnerPriority {
-			out[i].Report = c.weighed(b, b.Count-fewest, failing)
+	if len(parts) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(parts, func(a, b Service) int { return toInt(a.Dead) - toInt(b.Dead) })
+	all := parts[0]
+	all.Backends = slices.Clone(all.Backends)
+	for _, part := range parts[1:] {
+		all.add(part)
+	}
+	return &all
+}
+
+// maxReported limits the Backends of several HAProxies together, so that a Report fits into a Command.
+const maxReported = 176
+
+// add adds the facts about another HAProxy on the same machine.
+func (s *Service) add(other Service) {
+	s.SoftWeight = min(s.SoftWeight, other.SoftWeight)
+	s.Lowered = s.Lowered || other.Lowered
+	s.MonitorFails = s.MonitorFails || other.MonitorFails
+	if !other.Dead {
+		s.Overdue = s.Overdue || other.Overdue
+		s.Stopped = s.Stopped || other.Stopped
+		s.Empty = s.Empty && other.Empty
+	}
+	for _, b := range other.Backends {
+		if other.Dead && !s.Dead && b.State == BackendWorks {
+			b.State, b.Missed, b.Failing = BackendBroken, b.Used, b.Used
+		}
+		i := slices.IndexFunc(s.Backends, func(known Backend) bool { return known.Name == b.Name })
+		switch {
+		case i < 0 && len(s.Backends) < maxReported:
+			s.Backends = append(s.Backends, b)
+		case i >= 0 && s.Backends[i].State == BackendAbsent:
+			s.Backends[i] = b
 		}
 	}
-	return out
 }
 
-// counted reports whether the balancer has lowered its priority by itself, because it has no working server at all, or its
-// monitor URL says so. Leaders of older builds know nothing else.
-func (c Check) counted() bool { return c.Warn && (c.Unserved || c.NoServer && !c.OK) }
-
-// weighed returns the report of c, which misses more backends than the best balancer. failing says that the monitor URL of
-// another one answers 503.
-func (c Candidate) weighed(b Backends, more int, failing bool) *Report {
-	counted := toInt(slices.ContainsFunc(c.Report.Checks, Check.counted))
-	if failing {
-		more = max(more, counted)
+// Same reports whether both have the same faults. Sizes, and which working backends are listed, change with the traffic, and
+// must not make the log grow.
+func (s *Service) Same(other *Service) bool {
+	if s == nil || other == nil {
+		return s == other
 	}
-	if more == counted || b.Weight == 0 {
-		return c.Report
-	}
-	r := *c.Report
-	_, r.Priority = Assess(c.Member.Priority+(more-counted)*b.Weight, r.Checks)
-	if more > 0 && r.Health == HealthOK {
-		r.Health = HealthDegraded
-	}
-	return &r
+	return s.Overdue == other.Overdue && s.Empty == other.Empty && s.Stopped == other.Stopped && s.Dead == other.Dead &&
+		s.SoftWeight == other.SoftWeight && s.Lowered == other.Lowered && s.MonitorFails == other.MonitorFails &&
+		slices.Equal(s.faults(), other.faults())
 }
 
-// backends returns the sums over the checks; known is false if none of them says which backends are missing.
-func (r *Report) backends() (sum Backends, known bool) {
-	if r == nil {
-		return sum, false
-	}
-	for _, c := range r.Checks {
-		if b := c.Backends; b != nil {
-			sum.Count, sum.Unproven, sum.Weight, known = sum.Count+b.Count, sum.Unproven+b.Unproven, min(sum.Weight, b.Weight), true
+// faults returns the backends that do not work or give errors, by name, and without the facts that change with the traffic.
+func (s *Service) faults() []Backend {
+	var found []Backend
+	for _, b := range s.Backends {
+		if b.State != BackendWorks || b.Failing {
+			found = append(found, Backend{Name: b.Name, State: b.State, Backup: b.Backup, Failing: b.Failing})
 		}
 	}
-	return sum, known
+	slices.SortFunc(found, func(a, b Backend) int { return cmp.Compare(a.Name, b.Name) })
+	return found
 }
 
-// hasMore reports whether more backends work at c than at holder.
-func (c Candidate) hasMore(holder Candidate) bool {
-	here, known := c.Report.backends()
-	there, told := holder.Report.backends()
-	return known && told && here.Count+here.Unproven < there.Count
+// backend returns what is known now about the backend with this name. listed is false if s does not name it.
+func (s *Service) backend(name string) (b Backend, listed bool) {
+	i := slices.IndexFunc(s.Backends, func(b Backend) bool { return b.Name == name })
+	switch {
+	case i < 0:
+		return Backend{Name: name, State: BackendUnknown}, false
+	case s.Overdue && !s.Dead:
+		return Backend{Name: name, Port: s.Backends[i].Port, State: BackendUnknown}, true
+	}
+	return s.Backends[i], true
 }
 
-// doubt returns what the backends would cost c that have not proved yet to work. It is above 0 if there are any.
-func (c Candidate) doubt() int {
-	b, _ := c.Report.backends()
-	return b.Unproven * max(-b.Weight, 1)
+// MaxNames is how many names of backends a text or the status shows.
+const MaxNames = 8
+
+// ListNames returns the first names, and how many more there are of total: "a, b and 1,992 more".
+func ListNames(names []string, total int) string {
+	names = names[:min(len(names), MaxNames)]
+	text := strings.Join(names, ", ")
+	if total <= len(names) {
+		return text
+	}
+	more := strconv.Itoa(total - len(names))
+	if thousands := len(more) - 3; thousands > 0 {
+		more = more[:thousands] + "," + more[thousands:]
+	}
+	return text + " and " + more + " more"
 }

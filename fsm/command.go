@@ -37,6 +37,12 @@ type Command struct {
 	Pause *Pause `json:"pause,omitempty"`
 	// Resume ends a pause.
 	Resume *Resume `json:"resume,omitempty"`
+	// Demand replaces which backends clients use.
+	Demand *Demand `json:"demand,omitempty"`
+	// FailedTrial replaces the failure that has followed an address.
+	FailedTrial *FailedTrial `json:"failed_trial,omitempty"`
+	// Excuse replaces or ends what an operator has accepted at a member.
+	Excuse *Excuse `json:"excuse,omitempty"`
 }
 
 // Resume ends State.Paused, if there is a pause.

@@ -9,6 +9,7 @@
 //	FSM      the raft.FSM that applies Commands to State
 //	View     the members and addresses as the leader sees them now
 //	Place    returns a Placement for each address of a View
+//	Judge    returns what the clients of each address get, for the status
 //	Leaders  ranks the members that can lead
 //
 // The ranking follows VRRP (RFC 9568 section 6); docs/from-keepalived.md lists the differences.

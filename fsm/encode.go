@@ -7,8 +7,8 @@ import (
 	"reflect"
 )
 
-// MaxCommand is the largest encoded Command, in bytes. A real one has a few hundred, and a health
-// report at most 256 more for each check.
+// MaxCommand is the largest encoded Command, in bytes. A real one has a few hundred. A health report
+// has 256 more for each check, and up to 200 for each of its backends.
 const MaxCommand = 64 << 10
 
 // commandVersion is the version of the envelope. It rises only when an older version

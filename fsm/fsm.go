@@ -49,6 +49,13 @@ func (f *FSM) Address(id string) string {
 	return f.state.Members[id].Address
 }
 
+// Demand returns which backends clients use. The caller must not change the result.
+func (f *FSM) Demand() Demand {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.state.Demand
+}
+
 // Apply is ApplyAt for an entry whose Arrival is not known.
 func (f *FSM) Apply(l *raft.Log) any { return f.ApplyAt(l, time.Time{}) }
 

@@ -10,7 +10,7 @@ import (
 // Leaders returns the members that can lead, best first: those that can write to the cloud, then
 // the one where the first address belongs, then by rank. Witnesses come last.
 func Leaders(members []Candidate, holder string) []Candidate {
-	able := slices.DeleteFunc(Weigh(members), func(c Candidate) bool {
+	able := slices.DeleteFunc(slices.Clone(members), func(c Candidate) bool {
 		return !c.Voter || !c.Reachable || !c.CaughtUp || c.Report.Stops()
 	})
 	slices.SortFunc(able, func(a, b Candidate) int {

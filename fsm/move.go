@@ -46,10 +46,11 @@ var Moves = map[Code]bool{
 
 // moveCodes holds the reasons that have another code as the cause of a move.
 var moveCodes = map[Code]Code{
-	ReasonNoHolder:    MoveFirst,
-	ReasonStopped:     MoveStopped,
-	ReasonUnreachable: MoveUnreachable,
-	ReasonUnserved:    ReasonFault,
+	ReasonNoHolder:     MoveFirst,
+	ReasonStopped:      MoveStopped,
+	ReasonUnreachable:  MoveUnreachable,
+	ReasonUnserved:     ReasonFault,
+	ReasonServesBetter: ReasonDegraded,
 }
 
 // Move returns the code of a move for this reason. If the holder is not eligible, that is the cause.

@@ -87,14 +87,16 @@ type scenario struct {
 	wasEligible map[string]bool
 	v           View
 	shown       map[Code]bool
+	failedTrial FailedTrial
 }
 
 func (s *scenario) time(after time.Duration) time.Time { return start.Add(s.now + after) }
 
 func (s *scenario) view() View {
 	v := s.v
+	v.FailedTrial = s.failedTrial.Current(s.time(0))
 	for _, c := range s.members {
-		v.Members = append(v.Members, *c)
+		v.Members = append(v.Members, withDemand(*c, v.Demand))
 		_, why := Eligible(*c)
 		s.shown[why.Code] = true
 	}
@@ -127,7 +129,12 @@ func (s *scenario) place() string {
 //	addresses A,B [spread] [most=1]    instead of 203.0.113.10 alone
 //	leader                         a new leader has just been elected
 //	report lb1 [check=FAILING,...] [weight=-60,...] [bonus=5] [fault=CLAIMFAULT] [state=stopping] [canhold] [running] [bridged] [returning] [noserver]
-//	       [missing=BACKEND,...] [unproven=2] [nothing|failing|older]   no backend works; the monitor URL answers 503; a release that does not report them
+//	       and the options of reportService
+//	demand web=900 tool=10         the backends that clients use, with their sizes
+//	trial web [lowered] [observed]     the failure that has just moved the address; without arguments, the minute is over
+//	record                         the leader commits BackendEntries; failed trials end after ten minutes
+//	excuse lb1                     an operator transfers the address to lb1
+//	status                         the Verdict on the first address
 //	down|stopped|up|lag|joining|silent lb1   unreachable, daemon stopped, back, behind, not voting yet, no report
 //	unserved lb1                   the balancer there refuses clients
 //	drained|undrained lb1  /  faults lb1=2  /  moves 5 [ip=A] (recent ones, by faults)
@@ -166,7 +173,7 @@ func (s *scenario) runCommand(words []string) (answer string, err error) {
 func (s *scenario) command(words, args []string, options map[string]string) (answer string, err error) {
 	c, a := s.members[args[0]], s.address(options["ip"])
 	switch words[0] {
-	case "report", "down", "stopped", "unserved", "up", "lag", "joining", "silent", "drained", "undrained":
+	case "report", "down", "stopped", "unserved", "up", "lag", "joining", "silent", "drained", "undrained", "excuse":
 		if c == nil {
 			return "", fmt.Errorf("no member %q", args[0])
 		}
@@ -222,6 +229,8 @@ func (s *scenario) command(words, args []string, options map[string]string) (ans
 		a.Away = words[0] == "away"
 	case "pause", "resume":
 		s.v.Paused = words[0] == "pause"
+	case "demand", "trial", "record", "excuse", "status":
+		return s.backendCommand(words, options)
 	case "transfer":
 		id, why := Choose(s.view(), *a, args[0])
 		s.shown[why.Code] = true
@@ -255,6 +264,7 @@ func (s *scenario) address(ip string) *Address {
 func (s *scenario) cluster(members []string) error {
 	clear(s.members)
 	clear(s.wasEligible)
+	s.failedTrial = FailedTrial{}
 	s.v = View{Addresses: []Address{{IP: netip.MustParseAddr("203.0.113.10")}}, Since: start.Add(-time.Hour)}
 	for i, w := range members {
 		name, list, _ := strings.Cut(w, "=")
@@ -290,20 +300,12 @@ func (s *scenario) cluster(members []string) error {
 // report returns the report of a member whose checks have the results in options.
 func report(m Member, state string, options map[string]string) *Report {
 	checks := []Check{{Name: "haproxy", Known: state != "running", OK: true, NoServer: state == "noserver"}}
-	if state != "older" && state != "failing" {
-		b := &Backends{Weight: -20}
-		if names := options["missing"]; names != "" {
-			b.Missing = strings.Split(names, ",")
-		}
-		b.Count = len(b.Missing)
-		b.Unproven, _ = strconv.Atoi(options["unproven"])
-		checks[0].Backends = b
-	}
-	if state == "nothing" || state == "failing" || state == "rule" {
-		checks[0].OK, checks[0].Warn, checks[0].NoServer, checks[0].Unserved, checks[0].Weight = false, true, true, state != "rule", -20
-	}
+	service := reportService(&checks[0], state, options)
 	if names := options["check"]; names != "" {
 		checks = nil
+		if service != nil {
+			service.Dead = slices.Contains(strings.Split(names, ","), "haproxy")
+		}
 		weights := strings.Split(options["weight"], ",")
 		for i, name := range strings.Split(names, ",") {
 			weight, _ := strconv.Atoi(weights[i])
@@ -314,7 +316,7 @@ func report(m Member, state string, options map[string]string) *Report {
 		weight, _ := strconv.Atoi(bonus)
 		checks = append(checks, Check{Name: "bonus", Known: true, OK: true, Weight: weight})
 	}
-	r := &Report{Member: m.ID, Boot: "boot", Checks: checks, ClaimFault: strings.ReplaceAll(options["fault"], "_", " "), CanHold: state == "canhold", Bridged: state == "bridged", Returning: state == "returning", State: Activity(options["state"])}
+	r := &Report{Member: m.ID, Boot: "boot", Checks: checks, Service: service, ClaimFault: strings.ReplaceAll(options["fault"], "_", " "), CanHold: state == "canhold", Bridged: state == "bridged", Returning: state == "returning", State: Activity(options["state"])}
 	r.Health, r.Priority = Assess(m.Priority, r.Checks)
 	return r
 }

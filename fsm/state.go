@@ -35,6 +35,12 @@ type State struct {
 	Absences map[string]time.Duration `json:"absences,omitempty"`
 	// Absentees are the IDs of the last members that were removed because they were absent, and not by an operator.
 	Absentees []string `json:"absentees,omitempty"`
+	// Demand is which backends clients use.
+	Demand Demand `json:"demand,omitzero"`
+	// FailedTrial is the last failure that has followed an address to its new holder.
+	FailedTrial FailedTrial `json:"failed_trial,omitzero"`
+	// Excuses are the failures in spite of which an operator has transferred an address, by the target's ID.
+	Excuses map[string]Excuse `json:"excuses,omitempty"`
 	// Paused, unless nil, forbids every leader to write to the cloud.
 	Paused *Pause `json:"paused,omitempty"`
 	// Handover is the last move that was announced before its ticket.
@@ -127,6 +133,8 @@ type Order struct {
 	Detect time.Duration `json:"detect,omitempty"`
 	Elect  time.Duration `json:"elect,omitempty"`
 	Bridge time.Duration `json:"bridge,omitempty"`
+	// Failure is what clients miss at From, if that is the reason.
+	Failure Failure `json:"failure,omitzero"`
 	// Accepted is when the cloud accepted the order; zero if it has not yet.
 	Accepted time.Time `json:"accepted,omitzero"`
 	// Refused is set in the release of a ticket if the cloud refused the order.
@@ -171,9 +179,10 @@ type Handover struct {
 	PreviousPin string    `json:"chosen,omitempty"`
 	Term        uint64    `json:"term"`
 	At          time.Time `json:"at,omitzero"`
-	// Detect and Elect are as in Order.
-	Detect time.Duration `json:"detect,omitempty"`
-	Elect  time.Duration `json:"elect,omitempty"`
+	// Failure, Detect and Elect are as in Order.
+	Failure Failure       `json:"failure,omitzero"`
+	Detect  time.Duration `json:"detect,omitempty"`
+	Elect   time.Duration `json:"elect,omitempty"`
 	Arrival
 }
 
@@ -187,6 +196,8 @@ type Transition struct {
 	Code   Code       `json:"code,omitempty"` // a key of Moves; older builds leave it empty
 	Term   uint64     `json:"term"`
 	Stages Stages     `json:"stages"`
+	// Failure is as in Order.
+	Failure Failure `json:"failure,omitzero"`
 	Arrival
 }
 

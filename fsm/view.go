@@ -26,6 +26,8 @@ type Candidate struct {
 	Since time.Time
 	// Faults is how many recent moves the member's faults have caused: State.Faults.
 	Faults int
+	// Excuse is the member's entry in State.Excuses.
+	Excuse Excuse
 }
 
 // Address is the state of one floating IP.
@@ -48,6 +50,8 @@ type Address struct {
 	Away bool
 	// Flaps holds the recent times at which one holder after the other has failed: State.Flaps.
 	Flaps []time.Time
+	// Trial is the failure that has just moved the address to Holder: State.Trial.
+	Trial Failure
 }
 
 // View is the input of Place.
@@ -59,6 +63,9 @@ type View struct {
 	// Most is how many addresses of a family one machine can have; 0 means any number.
 	Most   int
 	Paused bool
+	Demand Demand
+	// FailedTrial is the failure that moves nothing at present: FailedTrial.Current.
+	FailedTrial Failure
 	// Since is when this node became leader.
 	Since time.Time
 }

@@ -1,161 +1,57 @@
 package healthcheck
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"net/http"
-	"reflect"
+	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/healthcheck/proxies"
+	"github.com/buoy-lb/buoy/internal/clock"
 )
 
-// The kinds of servers in `show stat`, by the columns that matter.
-var (
-	passes      = map[int]string{colStatus: "UP", colActive: "1", colFailedChecks: "0", colCheck: "L7OK"}
-	fails       = map[int]string{colStatus: "DOWN", colActive: "1", colFailedChecks: "3", colCheck: "L4CON"}
-	notYet      = map[int]string{colStatus: "UP 1/3", colActive: "1", colFailedChecks: "0", colCheck: "INI"}
-	unchecked   = map[int]string{colStatus: "no check", colActive: "1"}
-	spare       = map[int]string{colStatus: "UP", colActive: "0", colFailedChecks: "0", colCheck: "L4OK"}
-	spareNotYet = map[int]string{colStatus: "UP 1/3", colActive: "0", colFailedChecks: "0", colCheck: "INI"}
-)
-
-// listed returns the lines of a backend and its servers, as HAProxy sends them. clients is how many got an error, if it is
-// down; otherwise the servers have sent each a byte.
-func listed(name, status, active, clients string, servers ...map[int]string) string {
-	errors := clients
-	if status != "DOWN" {
-		errors = "0"
-	}
-	return withErrors(name, status, active, errors, clients, servers...)
-}
-
-func withErrors(name, status, active, errors, sent string, servers ...map[int]string) string {
-	table := ""
-	for _, s := range servers {
-		s[colName], s[colType], s[colSent] = name, "2", sent
-		table += row(s)
-	}
-	return table + row(map[int]string{colName: name, colType: "1", colStatus: status, colActive: active, colErrors: errors})
-}
-
-// TestBackendsCountByThemselves: a backend that works does not hide one that is down.
-func TestBackendsCountByThemselves(t *testing.T) {
-	table := listed("acme", "UP", "1", "5", passes) +
-		listed("agent", "UP", "1", "0", unchecked) +
-		listed("empty", "UP", "0", "9") +
-		listed("new", "UP", "1", "0", notYet) +
-		listed("one-left", "UP", "1", "0", fails, passes) +
-		listed("only-spare", "UP", "0", "0", spare) +
-		listed("only-spare-new", "UP", "0", "0", spareNotYet) +
-		listed("site", "DOWN", "0", "7", fails, fails) +
-		listed("spare", "UP", "0", "8", fails, spare)
-	_, s := parseProxies(table)
-	want := []backend{
-		{name: "new", state: unproven},
-		{name: "only-spare-new", state: unproven},
-		{name: "site", state: down, errors: 7, answers: 14},
-		{name: "spare", state: onBackup, answers: 16},
-	}
-	if !slices.Equal(s.lacking, want) {
-		t.Errorf("%+v, want %+v", s.lacking, want)
-	}
-	if s.none() {
-		t.Error("one backend works, and all servers count as down")
-	}
-}
-
-// TestAgentOfHAProxy: no client gets an error when only HAProxy itself uses a backend, for a SPOE agent.
-func TestAgentOfHAProxy(t *testing.T) {
-	agent := row(map[int]string{colName: "agents", colType: "2", colStatus: "no check", colActive: "1"}) +
-		row(map[int]string{colName: "agents", colType: "1", colStatus: "UP", colActive: "1", colErrors: "7", colMode: "tcp"})
-	for mode, want := range map[string]int{"http": 0, "tcp": 1} {
-		_, s := parseProxies(row(map[int]string{colName: "www", colType: "0", colStatus: "OPEN", colMode: mode}) + agent)
-		if len(s.lacking) != want {
-			t.Errorf("a frontend in mode %s: %+v", mode, s.lacking)
+// names returns the backends in a status that match.
+func names(s Status, match func(fsm.Backend) bool) (found []string) {
+	for _, b := range cmp.Or(s.Service, &fsm.Service{}).Backends {
+		if match(b) {
+			found = append(found, b.Name)
 		}
 	}
+	slices.Sort(found)
+	return found
 }
 
-// TestBackendsAreMissingAfterAWhile: a short failure, a reload and a start cost nothing.
-func TestBackendsAreMissingAfterAWhile(t *testing.T) {
-	good := listed("site", "UP", "1", "7", passes)
-	dead, asked := listed("site", "DOWN", "0", "0", fails), listed("site", "DOWN", "0", "1", fails)
-	restarted, backup := listed("site", "UP", "1", "0", notYet), listed("site", "UP", "0", "7", fails, spare)
-	deadBackup := func(errors int) string { return withErrors("site", "UP", "0", fmt.Sprint(errors), "7", fails, spare) }
-	refused := func(errors int) string { return withErrors("site", "UP", "1", fmt.Sprint(errors), "7", unchecked) }
-	type answers struct {
-		table string
-		times int // one a second
-	}
-	missing, site := Backends{Missing: []string{"site"}, Count: 1, Weight: -20}, []string{"site"}
-	for name, tc := range map[string]struct {
-		answers []answers
-		want    Backends
-	}{
-		"it works":                       {[]answers{{good, 9}}, Backends{Weight: -20}},
-		"it is down for a moment":        {[]answers{{good, 1}, {dead, 5}}, Backends{Unproven: 1, Weight: -20}},
-		"it is down":                     {[]answers{{good, 1}, {dead, 6}}, missing},
-		"it works again":                 {[]answers{{dead, 9}, {good, 4}}, Backends{Unproven: 1, Weight: -20}},
-		"it has worked again for longer": {[]answers{{dead, 9}, {good, 5}}, Backends{Weight: -20}},
-		"it is gone from haproxy.cfg":    {[]answers{{dead, 9}, {"", 6}}, Backends{Weight: -20}},
-		"no check has ended for long":    {[]answers{{restarted, 60}}, Backends{Unproven: 1, Weight: -20}},
-		"a reload while it was down":     {[]answers{{dead, 9}, {restarted, 9}}, missing},
-		"a reload just after a failure":  {[]answers{{dead, 3}, {restarted, 9}}, Backends{Unproven: 1, Weight: -20}},
-		"clients get errors":             {[]answers{{dead, 7}, {asked, 1}}, Backends{Missing: site, Count: 1, Failing: site, Weight: -20}},
-		"a client was there just before": {[]answers{{good, 1}, {refused(1), 1}, {asked, 6}}, Backends{Missing: site, Count: 1, Failing: site, Weight: -20}},
-		"clients got errors long ago":    {[]answers{{dead, 7}, {asked, 130}}, missing},
-		"clients get its backup server": {
-			[]answers{{backup, 7}, {strings.ReplaceAll(backup, ",7,", ",8,"), 1}}, Backends{Missing: site, Count: 1, Backup: site, Weight: -20},
-		},
-		"its backup server is dead, too": {
-			[]answers{{deadBackup(1), 7}, {deadBackup(2), 5}, {deadBackup(3), 1}}, Backends{Missing: site, Count: 1, Failing: site, Weight: -20},
-		},
-		"HAProxy does not check its dead server": {[]answers{{refused(1), 1}, {refused(2), 5}, {refused(3), 1}}, Backends{Failing: site, Weight: -20}},
-		"an error now and then":                  {[]answers{{refused(1), 1}, {refused(2), 130}, {refused(3), 1}}, Backends{Weight: -20}},
-		"one error":                              {[]answers{{refused(1), 1}, {refused(2), 20}}, Backends{Weight: -20}},
-		"errors of long ago":                     {[]answers{{refused(9), 20}}, Backends{Weight: -20}},
-		"errors beside answers": {
-			[]answers{{refused(1), 1}, {refused(2), 3}, {strings.ReplaceAll(refused(2), ",7,", ",8,"), 3}, {strings.ReplaceAll(refused(3), ",7,", ",8,"), 1}},
-			Backends{Weight: -20},
-		},
-		"its server is back": {[]answers{{refused(1), 1}, {dead, 9}, {refused(9), 9}}, Backends{Weight: -20}},
-	} {
-		var l lacks
-		at := t0
-		for _, a := range tc.answers {
-			for range a.times {
-				_, s := parseProxies(a.table)
-				s.at, at = at, at.Add(time.Second)
-				l.update(s)
+// awaitNames waits until exactly these backends match. Some facts change without a signal.
+func (o *observed) awaitNames(what string, match func(fsm.Backend) bool, want ...string) {
+	o.t.Helper()
+	o.h.eventually(fmt.Sprint(what, want), func() bool { return slices.Equal(names(o.status(), match), want) })
+}
+
+// askFor sends a request for each of these backends ten times a second, until stop is called.
+func (h *haproxy) askFor(backends ...string) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var clients sync.WaitGroup
+	for _, name := range backends {
+		clients.Go(func() {
+			for clock.Sleep(ctx, 100*time.Millisecond) == nil {
+				request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.www+"/to/"+name, http.NoBody)
+				if resp, err := http.DefaultClient.Do(request); err == nil {
+					resp.Body.Close()
+				}
 			}
-		}
-		if got := l.missing(-20); !reflect.DeepEqual(*got, tc.want) {
-			t.Errorf("%s: %+v, want %+v", name, *got, tc.want)
-		}
+		})
 	}
-}
-
-// TestBackendsHaveLimits: all members store the names.
-func TestBackendsHaveLimits(t *testing.T) {
-	table := ""
-	for _, name := range strings.Split("abcdefghijkl", "") {
-		table += listed(strings.Repeat(name, 100), "DOWN", "0", "0", fails)
-	}
-	var l lacks
-	for i := range 9 {
-		_, s := parseProxies(table)
-		s.at = t0.Add(time.Duration(i) * time.Second)
-		l.update(s)
-	}
-	b := l.missing(-20)
-	if b.Count != 12 || len(b.Missing) != 8 || len(b.Missing[0]) != 64 || !strings.HasPrefix(b.Missing[7], "hhh") {
-		t.Errorf("%+v", b)
-	}
-	if text := l.String(); !strings.HasSuffix(text, "h and 4 more") {
-		t.Error(text)
-	}
+	stop = func() { cancel(); clients.Wait() }
+	h.t.Cleanup(stop)
+	return stop
 }
 
 // TestRealBackends asks a real HAProxy about all kinds of servers.
@@ -199,45 +95,51 @@ backend broken
   server s `+broken.Addr().String()+` check inter 100ms`, "-db")
 	o := h.observe()
 	down := []string{"checked", "excused", "maintenance", "spare", "tracking", "unused"}
-	missing := func(s Status) bool { return s.Backends != nil && slices.Equal(s.Backends.Missing, down) }
+	missing := func(s Status) bool { return slices.Equal(s.Missing, down) }
 	if s := o.becomes("missing "+strings.Join(down, ", "), missing); !s.OK || !strings.HasSuffix(s.Output, "; no working server for "+strings.Join(down, ", ")) {
 		t.Errorf("%+v", s)
 	}
-	ask := func(names ...string) {
-		for _, name := range names {
-			if resp, err := http.Get("http://" + h.www + "/to/" + name); err == nil {
-				resp.Body.Close()
-			}
-		}
-	}
-	ask("tracking", "excused", "empty")
-	failing := func(names ...string) func(Status) bool {
-		return func(s Status) bool { return missing(s) && slices.Equal(s.Backends.Failing, names) }
-	}
-	o.becomes("asked for", failing("tracking"))
-	while := func(names []string, what string, is func(Status) bool) {
-		stop, stopped := make(chan struct{}), make(chan struct{})
-		defer func() { close(stop); <-stopped }()
-		go func() {
-			defer close(stopped)
-			for {
-				select {
-				case <-stop:
-					return
-				case <-time.After(100 * time.Millisecond):
-					ask(names...)
-				}
-			}
-		}()
-		o.becomes(what, is)
-	}
-	// HAProxy takes these servers for up.
-	while([]string{"agent", "broken", "empty", "spare", "unchecked"}, "known for errors", failing("agent", "broken", "spare", "tracking", "unchecked"))
+	h.askFor("agent", "broken", "empty", "excused", "maintenance", "spare", "tracking", "unchecked")
+	o.awaitNames("shut", func(b fsm.Backend) bool { return b.State == fsm.BackendShut }, "maintenance")
+	o.awaitNames("lost", func(b fsm.Backend) bool { return b.State == fsm.BackendBroken && b.Missed }, "empty", "spare", "tracking")
+	failing := func(b fsm.Backend) bool { return b.Failing }
+	o.awaitNames("failing", failing, "agent", "empty", "maintenance", "spare", "tracking", "unchecked")
+	o.awaitNames("proven", func(b fsm.Backend) bool { return b.Errors && b.Proven }, "broken")
 	h.app = h.other
 	h.startBackend()
-	while([]string{"agent", "spare", "unchecked"}, "known for answers", func(s Status) bool {
-		return slices.Equal(s.Backends.Failing, []string{"broken"})
-	})
+	o.awaitNames("failing", failing, "empty", "maintenance")
+}
+
+// TestClientsPorts: a port counts as closed only if HAProxy listens there at none of its addresses.
+func TestClientsPorts(t *testing.T) {
+	t.Parallel()
+	h := startHAProxy(t, "frontend www\nfrontend second\n  bind OTHER\n  default_backend app", "-db")
+	www, second := netip.MustParseAddrPort(h.www), netip.MustParseAddrPort(h.other)
+	elsewhere := netip.MustParseAddr("127.0.0.9") // HAProxy does not listen at this address
+	o := h.observeSite(Site{Host: elsewhere, Ports: []uint16{www.Port(), second.Port()}})
+	both := slices.Sorted(slices.Values([]string{fmt.Sprint("port ", www.Port()), fmt.Sprint("port ", second.Port())}))
+	open := func(b fsm.Backend) bool { return b.Port && b.State == fsm.BackendWorks }
+	o.awaitNames("open", open, both...)
+	h.admin("disable frontend second")
+	o.awaitNames("closed", func(b fsm.Backend) bool { return b.Failing && b.Proven }, fmt.Sprint("port ", second.Port()))
+	h.admin("enable frontend second")
+	o.awaitNames("open", open, both...)
+}
+
+// TestTooManyBackends: beyond the limit the check warns, and moves nothing.
+func TestTooManyBackends(t *testing.T) {
+	t.Parallel()
+	h := startHAProxy(t, "", "-db")
+	o := h.observe()
+	var many strings.Builder
+	for i := range proxies.MaxBackends {
+		fmt.Fprintf(&many, "\nbackend site%d\n  server s 127.0.0.1:1", i)
+	}
+	h.edit("\nbackend app", many.String()+"\nbackend app")
+	h.run("-db", "-sf", fmt.Sprint(h.worker()))
+	if s := o.becomes("too many", func(s Status) bool { return s.Warn && strings.Contains(s.Output, "beyond buoy's limit") }); !s.OK || s.Weight != 0 {
+		t.Errorf("%+v", s)
+	}
 }
 
 // TestMonitorRule: clients do not get errors only because the monitor URL answers 503.
@@ -260,19 +162,11 @@ func TestMonitorRule(t *testing.T) {
 			o := h.observe()
 			h.admin("set table out key x")
 			s := o.becomes("degraded", func(s Status) bool {
-				return s.Warn && (s.Backends != nil && slices.Equal(s.Backends.Missing, test.missing))
+				return s.Warn && slices.Equal(s.Missing, test.missing)
 			})
-			if s.Weight != -20 || s.Unserved || s.NoServer != (test.missing != nil) {
+			if s.Weight != -20 || !s.Service.MonitorFails || s.Unserved || s.NoServer != (test.missing != nil) {
 				t.Errorf("%+v", s)
 			}
 		})
-	}
-}
-
-func BenchmarkParseProxies(b *testing.B) {
-	table := strings.Repeat(listed("site", "UP", "2", "7", passes, passes), 300)
-	b.ReportAllocs()
-	for b.Loop() {
-		parseProxies(table)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // frontend in TCP mode.
 func PID(ctx context.Context, socket string) (id int, tcp bool) {
 	in, _ := askInfo(ctx, socket, showFrontends)
-	return in.pid, in.frontends.tcp
+	return in.pid, in.frontends.TCP
 }
 
 const timeInCertificate = "Jan _2 15:04:05 2006 MST"

@@ -2,14 +2,17 @@ package healthcheck
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // SoftDelay is how long a soft condition must last before it counts. After a reload HAProxy needs some time to check
 // its backends.
-const SoftDelay = 5 * time.Second
+const SoftDelay = fsm.BrokenAfter
 
 // unservedDelay is how long a balancer must have had no usable server until clients certainly get errors. One that
 // starts with all servers down needs two seconds for their first checks.
@@ -59,8 +62,11 @@ type Result struct {
 	// NoServer says that the balancer has servers, and that none has passed its latest check.
 	NoServer bool
 
-	// Backends are those that do not work; nil if that is not known, or if the monitor URL says that none does.
-	Backends *Backends
+	// Missing are the first backends that have had no working server for SoftDelay.
+	Missing []string
+
+	// Service is what HAProxy does for clients; nil for other kinds. The Monitor adds what depends on earlier results.
+	Service *fsm.Service
 
 	// RetryAfter is the time until the next run, if the check has not failed yet. Zero: the next tick.
 	RetryAfter time.Duration
@@ -124,7 +130,8 @@ type Status struct {
 	NoServer bool // the latest Result has found no server that is known to work
 	Unserved bool // clients get errors: for unservedDelay, the balancer has had no usable server
 
-	Backends *Backends // as in the latest Result that told them
+	Missing []string     // as in the latest Result
+	Service *fsm.Service // likewise; nil if the check does not ask HAProxy, or should fail
 
 	Weight  int           // the check adds it to the priority now
 	Output  string        // of the latest run
@@ -134,15 +141,11 @@ type Status struct {
 	Detect  time.Duration // from the event, or from the last result of the former status, until the change was detected
 }
 
-// Equal reports whether two statuses are the same except for what may differ after each run: NoServer, Unserved, Output,
-// Process, Unit, Detect and the unproven Backends.
+// Equal reports whether two statuses are the same except for what may differ after each run: NoServer, Unserved, Service,
+// Output, Process, Unit and Detect.
 func (s Status) Equal(o Status) bool {
-	if !s.Backends.equal(o.Backends) {
-		return false
-	}
-	o.Backends = s.Backends
-	o.NoServer, o.Unserved, o.Output, o.Process, o.Unit, o.Detect = s.NoServer, s.Unserved, s.Output, s.Process, s.Unit, s.Detect
-	return s == o
+	return s.Name == o.Name && s.Known == o.Known && s.OK == o.OK && s.Fault == o.Fault && s.Warn == o.Warn &&
+		s.Weight == o.Weight && s.Since.Equal(o.Since) && slices.Equal(s.Missing, o.Missing)
 }
 
 // oneLine returns the first line of s that is not blank, without control characters and cut to maxOutput bytes.

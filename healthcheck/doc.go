@@ -12,9 +12,15 @@
 // shared by all load balancers. If a soft failure made a node ineligible, all nodes would become ineligible together, and
 // none would hold the address. A soft failure is reported after [SoftDelay], and may then change the priority.
 //
+// # Backends
+//
+// Whether HAProxy lives and what it serves are two questions. The table of backends has a deadline and a pace of its own, so
+// that a large one never looks like a hang. Package proxies turns it into facts, and the kernel says which of the clients'
+// ports are open. Both go into [Status.Service].
+//
 // # Kinds
 //
-//   - [HAProxy]: the end of the process as an event (pidfd), `show info` and `show stat` on the statistics socket, and
+//   - [HAProxy]: the end of the process as an event (pidfd), `show info` on the statistics socket, and
 //     the monitor-uri of the real frontend. It follows reloads in every start mode. If the socket is missing, forbidden or
 //     refuses connections, HAProxy serves as long as its process lives and listens.
 //   - [Process]: a process with a given name, or from a PID file, exists (pidfd).

@@ -3,6 +3,8 @@ package healthcheck
 import (
 	"cmp"
 	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // undecidedPause is the time between two runs of an added check until it is decided.
@@ -36,6 +38,9 @@ func newTracker(spec Spec) tracker {
 		t.count = 0
 	}
 	t.status = Status{Name: spec.Name, Fault: spec.Weight == 0}
+	if _, asksHAProxy := spec.Checker.(*HAProxy); asksHAProxy && !spec.Reverse {
+		t.status.Service = &fsm.Service{Overdue: true} // a member without any would pass for an older build
+	}
 	if spec.InitFail {
 		t.status.Weight = t.judge(time.Time{}).Weight
 	}
@@ -102,16 +107,12 @@ func (t tracker) step(r Result, now time.Time) tracker {
 	t.status = t.judge(now)
 	t.status.Output, t.status.NoServer = r.Output, r.NoServer || r.Cause == causeBackends
 	t.status.Process = cmp.Or(r.Process, old.Process)
-	if r.State != HardFailure && (r.Backends != nil || t.status.Warn) { // a reload may cause a short 503
-		t.status.Backends = r.Backends
-	}
+	t.status.Missing, t.status.Service = r.Missing, t.service(r)
 	if !t.status.Equal(old) {
 		t.status.Since, t.status.Unit, t.status.Detect = now, r.Unit, 0
 		switch {
 		case !r.EndedAt.IsZero():
 			t.status.Detect = now.Sub(r.EndedAt)
-		case t.status.Backends.more(old.Backends):
-			t.status.Detect = SoftDelay
 		case t.status.Warn && !old.Warn:
 			t.status.Detect = now.Sub(t.soft.since)
 		case !t.agreed.IsZero():
@@ -122,6 +123,18 @@ func (t tracker) step(r Result, now time.Time) tracker {
 		t.agreed = now
 	}
 	return t
+}
+
+// service returns the Service of r, with what follows from the series of results.
+func (t tracker) service(r Result) *fsm.Service {
+	if r.Service == nil || t.spec.Reverse {
+		return nil
+	}
+	s := *r.Service
+	s.Dead = !t.passing()
+	s.Lowered = t.status.Warn && t.soft.weight != 0
+	s.MonitorFails = s.MonitorFails && s.Lowered // a reload may cause a short 503
+	return &s
 }
 
 // passing reports whether the check passes, before Reverse is applied.
@@ -186,11 +199,16 @@ func (t tracker) nextCondition(r Result, now time.Time) condition {
 		return condition{}
 	case r.State == HardFailure:
 		return t.soft
-	case r.Cause == t.soft.cause && !t.soft.since.IsZero():
-		return condition{t.soft.cause, t.soft.since, r.Weight}
+	case (r.Cause == t.soft.cause || aboutServers(r.Cause) && aboutServers(t.soft.cause)) && !t.soft.since.IsZero():
+		return condition{r.Cause, t.soft.since, r.Weight} // the monitor URL shows a failure before the table explains it
 	default:
 		return condition{r.Cause, now, r.Weight}
 	}
+}
+
+// aboutServers reports whether a soft condition with this cause says that servers are missing.
+func aboutServers(cause string) bool {
+	return cause == causeBackends || cause == causeChecked || cause == causeRule
 }
 
 // condition is the current soft condition; the zero value is none.

@@ -2,112 +2,247 @@ package test
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"slices"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
-	"github.com/buoy-lb/buoy/test/testutil"
+	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/lab/variant"
 )
 
-// backends are two sites, of which one has a backup server, and a backend for certificates, which always works.
-const backends = `backend app
-  server s1 %s check inter 500ms
-backend api
-  server s1 %s check inter 500ms
-  server spare %s backup
-backend acme
-  server s1 %[3]s check inter 500ms
-`
+// TestE2EBackendsMove: the address moves if clients miss something on the holder that a standby serves.
+func TestE2EBackendsMove(t *testing.T) {
+	t.Parallel() // it mostly waits
+	s := newSites(t, []int{110, 105, 100}, "")
+	s.reload("lb1", `server s1 127.0.0.1:1 check`, "server s1 SPARE check") // only the standbys miss the unused backend
+	s.begin("app", "api")
 
-// misses waits until the status names these backends for the node name, and no others.
-func (s *story) misses(ctx context.Context, name string, want ...string) error {
-	return sandbox.Poll(ctx, fmt.Sprintf("%s to miss %v", name, want), func(ctx context.Context) error {
-		status, err := s.w.Node("lb2").Status(ctx)
-		if err != nil {
-			return err
+	s.moves("the holder alone loses a site", move{"lb1", "lb2", "lb2 outranks 105>90; the holder is degraded: its clients miss app"}, s.servers["lb1 app"].Stop)
+	s.shows(view.HealthWarning, "lb1 could not serve app, which clients use on lb2")
+
+	s.step("transfer it back", bound, func(ctx context.Context, _ *story) error {
+		out, err := s.w.Node("lb3").Buoy(ctx, "transfer", "lb1")
+		if err == nil && !strings.Contains(out, "lb1 cannot serve app;") {
+			err = errors.New(out)
 		}
-		if m, _ := status.Member(name); len(m.Checks) == 0 || !slices.Equal(m.Checks[0].Missing, want) {
-			return fmt.Errorf("%+v", m.Checks)
+		return err
+	}, "lb1")
+	s.calmly("the transfer holds", "lb1", func() {
+		s.shows(view.HealthDegraded, "no working server for app", "an operator has transferred the address in spite of this failure")
+		_, err := s.w.Node("lb3").Buoy(t.Context(), "status", "--check")
+		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 2 {
+			t.Errorf("status --check: %v", err)
 		}
-		return nil
+		s.must(s.servers["lb1 app"].Start(t.Context()))
+		s.shows(view.HealthOK)
+	})
+
+	s.moves("a reload takes the servers of a site", move{"lb1", "lb2", "its clients miss api"}, func() { s.reload("lb1", `  server api1 .*\n`, "") })
+	s.moves("a reload closes the second port", move{"lb2", "lb3", "its clients miss port " + s.second}, func() {
+		s.reload("lb2", `  bind \S+:`+s.second+`\n`, "")
+	})
+	s.calmly("a map is empty", "lb3", func() {
+		s.awaitSteadyAnswers("lb3")
+		s.writeMap("lb3", "")
+		s.reload("lb3", `global`, "global")
+		s.shows(view.HealthDegraded, "203.0.113.10 is on lb3, which finds no backend for any request")
 	})
 }
 
-// TestE2EBackends: the address is where the fewest backends are down, and moves only if that helps. A small backend that works
-// hides no dead site.
-func TestE2EBackends(t *testing.T) {
+// awaitSteadyAnswers waits until holder has had the address for several verifications, which take more than five seconds.
+func (s *sites) awaitSteadyAnswers(holder string) {
+	s.Helper()
+	s.must(s.awaitLooks(s.Context(), holder, holder, 3))
+}
+
+// TestE2EBackendsStay: what operators do on purpose, and what all balancers share, moves nothing.
+func TestE2EBackendsStay(t *testing.T) {
 	t.Parallel() // it mostly waits
-	s := newStory(t, []int{100, 100}, true)
-	working := testutil.FreePort(t).String()
-	servers := map[string]net.Listener{}
-	start := func(names ...string) {
-		for _, name := range names {
-			l, err := net.Listen("tcp", servers[name].Addr().String())
-			s.must(err)
-			servers[name] = l
-		}
-	}
-	stop := func(names ...string) {
-		for _, name := range names {
-			s.must(servers[name].Close())
-		}
-	}
-	listen := func(name, address string) {
-		l, err := net.Listen("tcp", address)
-		s.must(err)
-		servers[name] = l
-		t.Cleanup(func() { _ = servers[name].Close() })
-	}
-	listen("working", working)
+	s := newSites(t, []int{100, 100, 100}, "")
 	s.step("form a cluster", 2*bound, form, "lb1")
+	s.visit("app")
+	all := []string{"lb1", "lb2", "lb3"}
 
-	s.unmoved("serve several sites", "lb1", func(ctx context.Context, s *story) error {
-		for _, name := range []string{"lb1", "lb2"} {
-			app, api := testutil.FreePort(t).String(), testutil.FreePort(t).String()
-			listen(name+" app", app)
-			listen(name+" api", api)
-			s.edit(s.w.Node(name).Dir+"/haproxy.cfg", `monitor fail .*`, "monitor fail if { nbsrv(app) lt 1 }\n  use_backend api if { path /api }")
-			s.reloadHAProxy(name, `(?s)\nbackend app.*`, "\n"+fmt.Sprintf(backends, app, api, working))
-			if err := s.checkSays(ctx, name, "answers"); err != nil {
-				return err
-			}
+	s.calmly("a scanner asks for what is idle on purpose", "lb1", func() {
+		s.misses("lb1", "unused")
+		for _, path := range []string{"api", "acme", "unused", "no-such-site", "acme"} {
+			s.get(t.Context(), path)
 		}
-		return nil
 	})
-	s.told("the holder alone loses a site", bound, func(context.Context, *story) error {
-		stop("lb1 app")
-		return nil
-	}, move{"lb1", "lb2", "lb2 outranks 100>80"})
+	s.shows(view.HealthOK)
 
-	s.unmoved("each balancer misses another site", "lb2", func(ctx context.Context, s *story) error {
-		stop("lb2 api")
-		return s.misses(ctx, "lb2", "api")
+	s.calmly("a tool writes backends without servers on the standbys", "lb1", func() {
+		s.reload("lb2", `(?s)backend app\n.*`, "backend app\nbackend api\nbackend unused\n")
+		s.reload("lb3", `  server app1`, "  #server app1")
+		s.shows(view.HealthWarning, "lb2 could not serve ap", "lb3 could not serve app,")
+		s.reload("lb2", `(?s)backend app\n.*`, "backend app\n  server app1 SPARE check inter 300ms\nbackend api\n  server api1 SPARE check\n"+
+			"backend unused\n  server s1 127.0.0.1:1 check\n")
+		s.reload("lb3", `#server`, "server")
+		s.shows(view.HealthOK)
 	})
-	s.told("the holder alone has only a backup server", bound, func(context.Context, *story) error {
-		start("lb1 app")
-		return nil
-	}, move{"lb2", "lb1", "lb1 outranks 100>80"})
 
-	s.unmoved("both lose both sites", "lb1", func(ctx context.Context, s *story) error {
-		stop("lb1 app", "lb1 api", "lb2 app")
-		if err := s.misses(ctx, "lb1", "api", "app"); err != nil {
-			return err
-		}
-		return s.misses(ctx, "lb2", "api", "app")
+	s.calmly("the idle colour goes into maintenance on the holder first", "lb1", func() {
+		s.admin("lb1", "set server api/api1 state maint")
+		s.misses("lb1", "api", "unused")
+		s.admin("lb1", "set server api/api1 state ready")
 	})
-	if resp, err := http.Get(s.w.URL); err != nil || resp.StatusCode != http.StatusServiceUnavailable {
-		t.Fatal(resp, err)
+
+	for _, name := range all {
+		s.reload(name, `backend app\n`, "backend app\n  server notice SPARE backup\n")
 	}
-	s.isRed("203.0.113.10 is on lb1, which has no working server for app, and clients ask for that; start one")
-
-	s.unmoved("the servers work again", "lb1", func(ctx context.Context, s *story) error {
-		start("lb1 app", "lb1 api", "lb2 app", "lb2 api")
-		if err := s.misses(ctx, "lb1"); err != nil {
-			return err
-		}
-		return s.misses(ctx, "lb2")
+	s.calmly("a deployment restarts the holder's own server", "lb1", func() {
+		s.servers["lb1 app"].Stop()
+		s.shows(view.HealthWarning, "only backup servers answer for app")
 	})
+	s.must(s.servers["lb1 app"].Start(t.Context()))
+
+	s.calmly("the site is in maintenance, and a standby forgets that", "lb1", func() {
+		for _, name := range all {
+			s.admin(name, "set server app/app1 state maint")
+		}
+		s.misses("lb3", "app", "unused")
+		s.reload("lb2", `global`, "global")
+		s.misses("lb2", "unused")
+	})
+}
+
+// TestE2EBackendsDownForAll: a standby that has not noticed yet, or no longer says so, does not get the address.
+func TestE2EBackendsDownForAll(t *testing.T) {
+	t.Parallel() // it mostly waits
+	s := newSites(t, []int{100, 100, 100}, "")
+	s.begin("app", "api")
+	s.calmly("the site dies everywhere", "lb1", func() {
+		s.must(os.Remove(filepath.Join(s.w.Node("lb3").Dir, "haproxy.sock")))
+		for _, name := range []string{"lb1", "lb2", "lb3"} {
+			s.servers[name+" app"].Stop()
+		}
+		// The first check of this server comes late, and until then HAProxy shows both as up.
+		s.reload("lb2", `(?s)  server app1 .*`, "  server app1 127.0.0.1:1 track watched/s1\nbackend api\n  server api1 SPARE check\n"+
+			"backend watched\n  server s1 127.0.0.1:1 check inter 60s\n")
+		s.shows(view.HealthDegraded, "which has no working server for app, and its clients get errors; start one")
+	})
+}
+
+// TestE2EBackendsOneTrial: a crawler makes `observe` take the server out wherever the address is.
+func TestE2EBackendsOneTrial(t *testing.T) {
+	t.Parallel() // it mostly waits
+	s := newSites(t, []int{110, 105, 100}, "")
+	for _, n := range s.w.Nodes() {
+		n.Server.Stop()
+		n.Server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.RawQuery != "" {
+				w.WriteHeader(http.StatusInternalServerError)
+			}
+		})
+		s.must(n.Server.Start(t.Context()))
+		s.reload(n.Name, `check inter 300ms`, "check inter 8s rise 1 observe layer7 error-limit 1 on-error mark-down")
+	}
+	s.begin("app", "api")
+	s.moves("the crawler comes", move{"lb1", "lb2", "its clients miss app"}, func() { s.visit("app?crawl") })
+	s.calmly("it follows the address", "lb2", func() {
+		s.shows(view.HealthDegraded, "a failure has followed the address, so it stays for ten minutes")
+		s.w.Node("lb2").KillDaemon() // the next leader must know, too
+		s.must(s.w.Node("lb2").StartDaemon(t.Context()))
+		s.shows(view.HealthDegraded, "a failure has followed the address, so it stays for ten minutes")
+	})
+}
+
+// TestE2EBackendsDeadWithWeight: a dead HAProxy loses the address, although its check has only a small weight.
+func TestE2EBackendsDeadWithWeight(t *testing.T) {
+	t.Parallel() // it mostly waits
+	s := newSites(t, []int{110, 105, 100}, "")
+	for _, n := range s.w.Nodes() {
+		s.edit(n.ConfigFile(), `name: haproxy`, "name: haproxy\n    weight: 2")
+	}
+	s.step("form a cluster", 2*bound, form, "lb1")
+	s.misses("lb2", "unused")
+	_, err := s.w.Node("lb1").Buoy(t.Context(), "pause")
+	s.must(err)
+	s.w.Node("lb1").HAProxy.Kill()
+	s.shows(view.HealthDegraded, "203.0.113.10 is on lb1, which has no working HAProxy")
+	s.moves("resume", move{"lb1", "lb2", "lb2 outranks 107>90"}, func() {
+		_, err := s.w.Node("lb1").Buoy(t.Context(), "resume")
+		s.must(err)
+	})
+	s.calmly("it does not return to the dead one", "lb2", func() {})
+}
+
+// TestE2EBackendsOfNewerHAProxy: a dead log server is nothing that clients miss, and an unpublished backend is.
+func TestE2EBackendsOfNewerHAProxy(t *testing.T) {
+	t.Parallel() // it mostly waits
+	out, _ := exec.Command(sandbox.FindHAProxy(), "-v").Output()
+	var major, minor int
+	if _, err := fmt.Sscanf(string(out), "HAProxy version %d.%d", &major, &minor); err != nil || major*100+minor < 304 {
+		t.Skipf("needs HAProxy 3.4, and this is %d.%d; package proxies tests the same with its tables", major, minor)
+	}
+	s := newSites(t, []int{100, 100, 100}, "backend logs\n  mode log\n  server s1 API check inter 300ms\nfrontend logged\n  bind HOST:1514\n  log backend@logs local0\n")
+	s.begin("app")
+	s.calmly("the holder's log server dies", "lb1", func() {
+		s.servers["lb1 api"].Stop()
+		s.misses("lb1", "api", "unused")
+	})
+	s.shows(view.HealthOK)
+	s.moves("the site is unpublished", move{"lb1", "lb3", "its clients miss app"}, func() { s.admin("lb1", "unpublish backend app") })
+}
+
+// TestE2EBackendsInMixedClusters: beside an older build, only a balancer without any checked server loses the address,
+// whichever build leads.
+func TestE2EBackendsInMixedClusters(t *testing.T) {
+	t.Parallel() // it mostly waits
+	for _, release := range []string{"9ea1f52", "18e01466"} {
+		older := filepath.Join(t.TempDir(), "buoy")
+		if err := variant.BuildRelease(t.Context(), "..", release, older); err != nil {
+			t.Fatal(err)
+		}
+		t.Run(release, func(t *testing.T) {
+			s := newSites(t, []int{110, 105, 100}, "")
+			s.w.Node("lb2").Binary = older
+			s.begin("app", "api")
+			s.calmly("the new holder loses one of two sites", "lb1", func() {
+				s.servers["lb1 api"].Stop()
+				s.shows(view.HealthDegraded, "no working server for api")
+			})
+			s.moves("it loses both, and has a backend without checks", move{"lb1", "lb2", "lb2 outranks 105>90"}, s.servers["lb1 app"].Stop)
+			s.calmly("the older build leads, and loses one of two sites", "lb2", func() {
+				s.must(s.leads(t.Context(), "lb2"))
+				s.servers["lb2 api"].Stop()
+			})
+			s.moves("the preferred holder recovers", move{"lb2", "lb1", "lb1 outranks 110>"}, func() {
+				s.must(errors.Join(s.servers["lb1 app"].Start(t.Context()), s.servers["lb1 api"].Start(t.Context())))
+			})
+			if log := s.w.Node("lb2").LogTail(1 << 20); strings.Contains(log, "has no effect") {
+				t.Error("the older build has got an entry that it cannot read")
+			}
+		})
+	}
+}
+
+// manyBackends returns 2,000 backends with ten servers each.
+func manyBackends() string {
+	var text strings.Builder
+	for i := range 2000 {
+		fmt.Fprintf(&text, "backend customer-%d\n  server-template s 10 APP\n", i)
+	}
+	return text.String()
+}
+
+// TestE2EBackendsLarge: with 20,000 servers and no monitor URL, no HAProxy is in FAULT, and a lost site moves the address.
+func TestE2EBackendsLarge(t *testing.T) {
+	s := newSites(t, []int{100, 100, 100}, manyBackends())
+	for _, n := range s.w.Nodes() {
+		s.edit(n.ConfigFile(), `      monitor: .*\n`, "")
+	}
+	s.begin("app", "api")
+	s.moves("the holder alone loses a site", move{"lb1", "lb3", "its clients miss app"}, s.servers["lb1 app"].Stop)
+	for _, n := range s.w.Nodes() {
+		if strings.Contains(n.LogTail(1<<20), "this node cannot hold the address") {
+			t.Errorf("%s was in FAULT", n.Name)
+		}
+	}
 }

@@ -83,7 +83,7 @@ func TestE2EDemoRecoversFromEverything(t *testing.T) {
 	for _, want := range []string{
 		"buoy init on lb1", "lb1 holds 203.0.113.10",
 		"kill -9 HAProxy on lb1", "kill -9 the buoy daemon on lb1", "a script moves the address", "buoy transfer lb2",
-		"the address stays; no request of", "every step recovered",
+		"the site is lost on lb2 alone", "the address stays; no request of", "every step recovered",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no line says %q", want)
@@ -94,8 +94,8 @@ func TestE2EDemoRecoversFromEverything(t *testing.T) {
 			t.Errorf("the README shows what the demo does not say: %s", line)
 		}
 	}
-	if steps, stages := strings.Count(text, "holds the address after"), strings.Count(text, " + elect "); steps != 4 || stages != 4 {
-		t.Errorf("%d steps and %d lines of stages, want 4 of each", steps, stages)
+	if steps, stages := strings.Count(text, "holds the address after"), strings.Count(text, " + elect "); steps != 5 || stages != 5 {
+		t.Errorf("%d steps and %d lines of stages, want 5 of each", steps, stages)
 	}
 	if strings.Contains(text, "\x1b") {
 		t.Error("control characters where there is no terminal")

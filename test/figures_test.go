@@ -227,9 +227,11 @@ type usage struct {
 // clockTick is USER_HZ, which Linux fixes for all that user programs see.
 const clockTick = 10 * time.Millisecond
 
-func (s *story) usage(n *sandbox.Node) usage {
+func (s *story) usage(n *sandbox.Node) usage { return s.usageOf(n.Daemon) }
+
+func (s *story) usageOf(p *sandbox.Process) usage {
 	field := func(file, pattern string) int {
-		text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(n.Daemon.PID()), file))
+		text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.PID()), file))
 		s.must(err)
 		m := regexp.MustCompile(pattern).FindSubmatch(text)
 		if m == nil {

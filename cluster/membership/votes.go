@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -69,7 +70,8 @@ func (n *Manager) resigned(ctx context.Context, c fsm.Contact) error {
 	if n.Node.Contact().Report.State.Ends() {
 		return n.NotLeader()
 	}
-	c.Report.Checks = n.State().Reports[c.ID].Checks // the request has none
+	logged := n.State().Reports[c.ID] // the request has neither checks nor backends
+	c.Report.Checks, c.Report.Service = logged.Checks, cmp.Or(logged.Service, c.Report.Service)
 	if _, err := n.Apply(ctx, fsm.Command{Report: &c.Report}, replica.ApplyTimeout); err != nil {
 		return n.LeaderErr(err)
 	}

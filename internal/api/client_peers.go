@@ -71,7 +71,10 @@ func (p *Peers) Forward(ctx context.Context, id, address string, r fsm.Report) e
 
 // Join asks the leader to admit the node that c describes, within 45 s.
 func (p *Peers) Join(ctx context.Context, id, address string, c fsm.Contact) error {
-	c.Report.Checks = nil // their output may be long, and is not needed here
+	c.Report.Checks = nil        // their output may be long, and is not needed here
+	if c.Report.Service != nil { // likewise its backends; without any Service the node would pass for an older build
+		c.Report.Service = &fsm.Service{Overdue: true}
+	}
 	return p.member(id, address).post(ctx, "/peer/join", c, admitTimeout+grace)
 }
 

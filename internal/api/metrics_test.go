@@ -120,7 +120,7 @@ buoy_problems{cluster="web",node="lb1"} 1
 func TestMetricsNameMissingBackends(t *testing.T) {
 	s := threeNodes()
 	s.Members[0].Checks = []view.Check{{Name: "haproxy", OK: true, Missing: []string{"web"}}}
-	s.Members[0].Report.Checks = []fsm.Check{{Name: "haproxy", Known: true, OK: true, Backends: &fsm.Backends{Failing: []string{"web"}}}}
+	s.Problems = []view.Finding{{Health: view.HealthDegraded, Code: view.NoServer, Address: s.Addresses[0].IP}}
 	shows(t, scrape(t, api.NewMetrics("web", "lb1"), s), `
 # HELP buoy_backend_missing 1 for each backend of HAProxy that has no working server.
 # TYPE buoy_backend_missing gauge

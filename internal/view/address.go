@@ -46,6 +46,8 @@ type Address struct {
 	// What follows stays in the process that has made the Status.
 
 	Own MemberState `json:"-"` // the state of this node with regard to this address alone
+	// Verdict is what its clients get.
+	Verdict fsm.Verdict `json:"-"`
 	// Unverifiable: the provider cannot tell the holder.
 	Unverifiable bool `json:"-"`
 	// Error is why the holder could not be confirmed; "" if it was.

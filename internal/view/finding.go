@@ -25,7 +25,8 @@ const (
 	Unanswered  Code = "unanswered"   // Member does not answer
 	Ineligible  Code = "ineligible"   // Member may not have an address, and its checks do not say why
 	Unserved    Code = "unserved"     // Member has an address, but its clients get no answer
-	NoServer    Code = "no_server"    // Member has Address, and no server works behind its balancer, or behind a backend that clients use
+	NoServer    Code = "no_server"    // Member has Address, and its clients get errors
+	Backends    Code = "backends"     // some requests fail at Member, backup servers answer there, or it lacks what clients use
 	Bridged     Code = "bridged"      // others serve the clients of Member
 	FailedCheck Code = "check"        // of Member: it fails, or passes with a warning
 	Differs     Code = "differs"      // the configurations of Member and of this node

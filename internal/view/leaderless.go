@@ -59,6 +59,9 @@ func (s Status) staying() (places string, h Health) {
 				does = "does not serve"
 			}
 		}
+		if ip.Verdict.Red() && !holder.Unserved {
+			h, does = HealthDegraded, describeErrors(ip.Verdict)
+		}
 		all = append(all, fmt.Sprintf("%s stays on %s, which %s,", ip.IP, holder.ID, does))
 	}
 	if len(all) == 0 {

@@ -58,6 +58,11 @@ type Member struct {
 	CatchingUp bool `json:"catching_up"`
 	// Unserved is true if clients get no answer from this member's balancer, or only errors, as far as is known.
 	Unserved bool `json:"unserved,omitempty"`
+	// Lacks are backends and ports that clients use at a holder, and that are broken or shut here; at most 8.
+	Lacks []string `json:"lacks,omitempty"`
+	// Excused are backends and ports that do not work here, and did not when an operator transferred an address here; at
+	// most 8. They do not move that address.
+	Excused []string `json:"excused,omitempty"`
 	// Off is true if the member was shut down cleanly. Its State is UNREACHABLE. While it is a Voter, it counts for the
 	// majority.
 	Off bool `json:"off,omitempty"`
@@ -86,11 +91,7 @@ func NewMember(m fsm.Member, r *fsm.Report) Member {
 		out.Report, out.EffectivePriority, out.Process = *r, cmp.Or(r.Priority, m.Priority), r.Process
 	}
 	for _, c := range out.Report.Checks {
-		check := Check{Name: c.Name, OK: c.OK, Weight: c.Weight, Output: c.Output, Since: c.Since.UTC()}
-		if c.Backends != nil {
-			check.Missing = c.Backends.Missing
-		}
-		out.Checks = append(out.Checks, check)
+		out.Checks = append(out.Checks, Check{Name: c.Name, OK: c.OK, Weight: c.Weight, Output: c.Output, Since: c.Since.UTC(), Missing: c.Missing})
 	}
 	return out
 }
@@ -101,7 +102,11 @@ func (m Member) serves() bool {
 		return m.Why == fsm.ReasonStopped
 	}
 	fails := func(c fsm.Check) bool { return !c.OK && c.Weight == 0 && c.Output != "" } // not one that only lowers the priority
-	return !m.lacksServers() && (m.State != StateFault && m.State != StateDrained || !slices.ContainsFunc(m.Report.Checks, fails))
+	noServer := slices.ContainsFunc(m.Report.Checks, func(c fsm.Check) bool { return c.Unserved })
+	if service := m.Report.Service; noServer || service != nil && (service.Dead || service.Stopped && !service.Overdue) {
+		return false
+	}
+	return m.State != StateFault && m.State != StateDrained || !slices.ContainsFunc(m.Report.Checks, fails)
 }
 
 // Bridge says who serves the clients of a member whose balancer is down.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Successor is the first member to take over, and the reason why it is the first.
@@ -42,8 +43,12 @@ func whyFirst(next Member, others []Member) string {
 	switch {
 	case next.EffectivePriority > second.EffectivePriority:
 		return "the highest of the other eligible members"
+	case len(second.Lacks) > 0 && !slices.Equal(second.Lacks, next.Lacks):
+		return fmt.Sprintf("because %s lacks %s", second.ID, strings.Join(second.Lacks, ", "))
 	case second.Damped && !next.Damped:
 		return fmt.Sprintf("because %s has failed recently", second.ID)
+	case next.EffectivePriority < second.EffectivePriority:
+		return fmt.Sprintf("because %s may not be able to serve the address", second.ID)
 	}
 	return fmt.Sprintf("tied with %s; the higher IP address wins", second.ID)
 }

@@ -72,7 +72,7 @@ func New(cfg *config.Config, log hclog.Logger) (*Bridge, error) {
 		return nil, errors.Join(&SetupError{err}, b.close())
 	}
 	path, checks := haproxyChecks(cfg.Checks)
-	specs := wiring.Checks(nil, cfg.Checks)
+	specs := wiring.Checks(nil, cfg.Checks, nil)
 	for i := range specs { // what harms clients, the detector finds sooner
 		specs[i].Interval = max(specs[i].Interval, checkInterval)
 	}

@@ -52,7 +52,7 @@ func haproxyChecks(checks []config.Check) (path string, found []healthcheck.Chec
 		if c.HAProxy == nil || c.Weight != 0 || c.Reverse {
 			continue
 		}
-		found = append(found, wiring.Checker(c))
+		found = append(found, wiring.Checker(c, nil))
 		if u, err := url.Parse(c.HAProxy.Monitor); err == nil && u.Path != "" {
 			path = u.RequestURI()
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -38,13 +39,13 @@ type peer struct {
 }
 
 // peersIn returns the peers that the daemon's status names, the best first: the member that would take over the address,
-// then the others by priority. What is not known of a member is as in last: without a leader, nobody knows better.
+// then those that lack the fewest backends, then by priority. What is not known of a member is as in last: without a leader, nobody knows better.
 func peersIn(s view.Status, last []peer) []peer {
 	rank := func(m view.Member) int {
 		if s.Next != nil && s.Next.ID == m.ID {
 			return math.MaxInt
 		}
-		return m.EffectivePriority
+		return m.EffectivePriority - len(m.Lacks)*fsm.OwnerPriority
 	}
 	members := slices.SortedFunc(slices.Values(s.Members), func(a, b view.Member) int {
 		return cmp.Or(cmp.Compare(rank(b), rank(a)), cmp.Compare(a.ID, b.ID))

@@ -42,13 +42,19 @@ func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, 
 	}
 }
 
+// site returns what clients use, for the checks of HAProxy.
+func (p *parts) site() healthcheck.Site {
+	ports, host := p.node.Ports()
+	return healthcheck.Site{Demand: p.node.Demand(), Ports: ports, Host: host}
+}
+
 // checksOf converts the statuses for the cluster. detect is how long it took to notice the newest change.
 func checksOf(statuses []healthcheck.Status) (checks []fsm.Check, detect time.Duration) {
 	var newest time.Time
 	for _, s := range statuses {
 		checks = append(checks, fsm.Check{
 			Name: s.Name, Known: s.Known, OK: s.OK, Fault: s.Fault, Warn: s.Warn, NoServer: s.NoServer, Unserved: s.Unserved,
-			Backends: (*fsm.Backends)(s.Backends), Weight: s.Weight, Output: s.Output, Since: s.Since, Process: s.Process,
+			Missing: s.Missing, Service: s.Service, Weight: s.Weight, Output: s.Output, Since: s.Since, Process: s.Process,
 		})
 		if s.Since.After(newest) {
 			newest, detect = s.Since, s.Detect

@@ -135,7 +135,7 @@ func (p *parts) reload() (changed []string, err error) {
 		MoveAfter: next.Bridge.MoveAfter, Ports: next.Ports,
 	})
 	p.node.Members.SetRemoveAfter(next.RemoveAfter)
-	p.monitor.Replace(wiring.Checks(p.cfg.Checks, next.Checks))
+	p.monitor.Replace(wiring.Checks(p.cfg.Checks, next.Checks, p.site))
 	// In place, so that Run also uses it when it starts the parts again.
 	*p.cfg = *next
 	return changed, nil

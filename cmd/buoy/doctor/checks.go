@@ -54,7 +54,7 @@ func runCheck(ctx context.Context, c config.Check, user string) (f Finding, proc
 			return wrong("check "+c.Name, err, ""), 0
 		}
 	}
-	checker := wiring.Checker(c)
+	checker := wiring.Checker(c, func() healthcheck.Site { return healthcheck.Site{} })
 	if closer, ok := checker.(io.Closer); ok {
 		defer closer.Close()
 	}
@@ -126,8 +126,10 @@ func checkRemedy(c config.Check, r healthcheck.Result, user string) string {
 		return remedy + "; then: systemctl restart haproxy" // a reload does not replace a socket that was deleted
 	case "hung", "stopping":
 		return checkHAProxy + "restart haproxy"
-	case "no backends":
+	case "no backends", "no checked server":
 		return "start the servers behind HAProxy"
+	case "backends": // the output says what to do
+		return ""
 	case "monitor fail":
 		return "start the servers that the lines `monitor fail` of haproxy.cfg name"
 	case "saturated":

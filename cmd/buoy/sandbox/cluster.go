@@ -40,7 +40,7 @@ type Options struct {
 	Log string
 }
 
-// Cluster is the sandbox: one account in the fake cloud, one backend, the floating IP's stand-in and the nodes. Its
+// Cluster is the sandbox: one account in the fake cloud, the floating IP's stand-in and the nodes. Its
 // methods and those of its nodes are not safe for concurrent use, but those of Cloud and Client are.
 type Cluster struct {
 	// Dir holds everything on disk; Close removes it.
@@ -54,14 +54,13 @@ type Cluster struct {
 	haproxyPath string
 	net         *subnet
 	api         *dotest.Endpoint
-	backend     string // host:port
 	secret      string
 	nodes       []*Node
 
 	cleanup []func() // Close runs them in reverse order
 }
 
-// New returns a cluster of which only the cloud, the backend and the address are running.
+// New returns a cluster of which only the cloud, the servers and the address are running.
 // The error is ErrNoHAProxy if that program is missing.
 func New(ctx context.Context, o Options) (*Cluster, error) {
 	c := &Cluster{opts: o, haproxyPath: FindHAProxy()}
@@ -86,10 +85,6 @@ func (c *Cluster) open(ctx context.Context) (err error) {
 	}
 	c.onClose(c.net.close)
 	if err := c.startCloud(); err != nil {
-		return err
-	}
-	backend := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "hello from the backend\n") })
-	if c.backend, err = c.serve(ctx, c.net.address(cloudHost, 0), backend); err != nil {
 		return err
 	}
 	service, err := c.serve(ctx, c.net.address(addressHost, c.net.webPort), c.toHolder())

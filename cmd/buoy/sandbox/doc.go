@@ -1,5 +1,5 @@
 // Package sandbox runs a small buoy cluster on this machine, to watch it and to break it: the fake cloud of package
-// dotest, a backend, and for each load balancer a real HAProxy and a real `buoy run` process. It needs neither root nor
+// dotest, and for each load balancer a server, a real HAProxy and a real `buoy run` process. It needs neither root nor
 // an account, and no packet leaves the loopback interface.
 //
 // Each node has its own loopback address, 127.x.y.N, for the daemon's member port and HTTP port and for HAProxy's

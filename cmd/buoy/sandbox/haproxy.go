@@ -58,7 +58,7 @@ func (n *Node) StartHAProxy(ctx context.Context) (err error) {
 	}
 	path := filepath.Join(n.Dir, "haproxy.cfg")
 	anchor := fmt.Sprintf("%s:%d", n.Anchor, n.cluster.net.webPort)
-	conf := fmt.Sprintf(haproxyConfig, n.haproxySocket(), n.web, n.Name, n.cluster.backend, anchor)
+	conf := fmt.Sprintf(haproxyConfig, n.haproxySocket(), n.web, n.Name, n.Server.Address, anchor)
 	if err := os.WriteFile(path, []byte(conf), 0o600); err != nil {
 		return err
 	}

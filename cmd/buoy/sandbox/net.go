@@ -15,7 +15,7 @@ const (
 	anchorHost   = 10  // plus the node's number: its anchor address
 	addressHost  = 100 // the floating IP's stand-in
 	strangerHost = 199 // a machine outside the cluster, where nothing listens
-	cloudHost    = 200 // the cloud and the backend
+	cloudHost    = 200 // the cloud and the servers
 )
 
 // subnet is a loopback /24 that no other Cluster uses, and the ports that are the same on each of its addresses. A

@@ -30,6 +30,8 @@ type Node struct {
 	// Name is lb1, lb2 and so on. Droplet is the ID in the cloud.
 	Name    string
 	Droplet int
+	// Binary is the buoy program that it runs from its next start on.
+	Binary string
 	// Dir holds the node's configuration, keys, data and logs.
 	Dir string
 	// Address is host:port for the members, HTTPAddress for read-only HTTP.
@@ -39,6 +41,8 @@ type Node struct {
 	Anchor string
 	// HAProxy and Daemon are the last processes that StartHAProxy and StartDaemon started; nil at first.
 	HAProxy, Daemon *Process
+	// Server is the application behind this node's HAProxy.
+	Server *Server
 	// Settings are those that WriteConfig last wrote.
 	Settings Settings
 	// Stderr, if not nil, receives the daemon's log instead of LogFile.
@@ -71,6 +75,7 @@ func (c *Cluster) AddNode(priority int) (_ *Node, err error) {
 		Address:     c.net.address(number, c.net.memberPort),
 		HTTPAddress: c.net.address(number, c.net.publicPort),
 		Anchor:      c.net.host(anchorHost + number),
+		Binary:      c.opts.Binary,
 		cluster:     c,
 		web:         c.net.address(number, c.net.webPort),
 	}
@@ -81,6 +86,9 @@ func (c *Cluster) AddNode(priority int) (_ *Node, err error) {
 		PrivateIPv4: netip.MustParseAddr(c.net.host(number)), AnchorIPv4: netip.MustParseAddr(n.Anchor),
 	})
 	n.RestoreToken()
+	if n.Server, err = c.NewServer(); err != nil {
+		return nil, err
+	}
 	if n.metadata, err = c.Cloud.StartMetadata(n.Droplet, c.net.address(cloudHost, 0)); err != nil {
 		return nil, err
 	}
@@ -182,9 +190,9 @@ func (n *Node) StartDaemon(ctx context.Context) (err error) {
 		return nil
 	}
 	if n.Stderr != nil {
-		n.Daemon, err = startLoggingTo(n.Stderr, n.cluster.opts.Binary, "--config", n.ConfigFile(), "run")
+		n.Daemon, err = startLoggingTo(n.Stderr, n.Binary, "--config", n.ConfigFile(), "run")
 	} else {
-		n.Daemon, err = startProcess(n.LogFile(), n.cluster.opts.Binary, "--config", n.ConfigFile(), "run")
+		n.Daemon, err = startProcess(n.LogFile(), n.Binary, "--config", n.ConfigFile(), "run")
 	}
 	if err != nil {
 		return err
@@ -210,7 +218,7 @@ func (n *Node) Status(ctx context.Context) (view.Status, error) { return n.local
 // Buoy runs a command of the program for this node's daemon and returns its standard output. The error contains its
 // standard error.
 func (n *Node) Buoy(ctx context.Context, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, n.cluster.opts.Binary, append([]string{"--config", n.ConfigFile()}, args...)...)
+	cmd := exec.CommandContext(ctx, n.Binary, append([]string{"--config", n.ConfigFile()}, args...)...)
 	cmd.Env, cmd.SysProcAttr = environment(), &syscall.SysProcAttr{Setpgid: true}
 	var stderr strings.Builder
 	cmd.Stderr = &stderr

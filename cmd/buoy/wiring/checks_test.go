@@ -16,7 +16,7 @@ func TestEveryKindOfCheckIsMade(t *testing.T) {
 		"*healthcheck.Process": {Process: &config.ProcessCheck{}},
 		"*healthcheck.Command": {Command: &config.CommandCheck{Command: []string{"/bin/true"}}},
 	} {
-		if got := reflect.TypeOf(Checker(c)).String(); got != want {
+		if got := reflect.TypeOf(Checker(c, nil)).String(); got != want {
 			t.Errorf("made %s, want %s", got, want)
 		}
 	}

@@ -20,11 +20,16 @@ var ErrNoHistory = errors.New("the previous release is not in this repository's 
 // BuildPrevious compiles cmd/buoy as it was in the previous release to the binary out, from the
 // history of the module at root.
 func BuildPrevious(ctx context.Context, root, out string) error {
+	return BuildRelease(ctx, root, previousRelease, out)
+}
+
+// BuildRelease is like BuildPrevious, for the release of any commit.
+func BuildRelease(ctx context.Context, root, commit, out string) error {
 	git := func(args ...string) *exec.Cmd {
 		// In a container, the folder may belong to another user.
 		return exec.CommandContext(ctx, "git", append([]string{"-c", "safe.directory=*", "-C", root}, args...)...)
 	}
-	if said, err := git("cat-file", "-e", previousRelease+"^{commit}").CombinedOutput(); err != nil {
+	if said, err := git("cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", ErrNoHistory, bytes.TrimSpace(said))
 	}
 	dir, err := os.MkdirTemp("", "buoy-previous-")
@@ -38,11 +43,11 @@ func BuildPrevious(ctx context.Context, root, out string) error {
 	archive := filepath.Join(dir, "source.tar")
 	unpack := exec.CommandContext(ctx, "tar", "-xf", archive, "-C", dir)
 	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false",
-		"-ldflags", "-s -w -X main.version="+previousRelease[:7], "-o", out, "./cmd/buoy")
+		"-ldflags", "-s -w -X main.version="+commit[:7], "-o", out, "./cmd/buoy")
 	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
-	for _, cmd := range []*exec.Cmd{git("archive", "-o", archive, previousRelease), unpack, build} {
+	for _, cmd := range []*exec.Cmd{git("archive", "-o", archive, commit), unpack, build} {
 		if said, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("previous release: %s: %w\n%s", cmd, err, bytes.TrimSpace(said))
+			return fmt.Errorf("release %s: %s: %w\n%s", commit, cmd, err, bytes.TrimSpace(said))
 		}
 	}
 	return nil

@@ -1,0 +1,134 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// reportService returns the Service of a report in a scenario, and adjusts its check of HAProxy. Ports 80 and 443, and every
+// backend of the demand, work unless an option names them:
+//
+//	lost=web       broken, and clients get errors      broken=web     broken, and nobody asks for it
+//	backup=web     broken, and backup servers answer   closed=443     nothing listens at the port
+//	shut=web  /  absent=web  /  unknown=web            soft_weight=0
+//	nothing        no checked server works             monitor        the monitor URL answers 503
+//	stopped        all answers have stopped            overdue        HAProxy does not list its backends
+//	empty          no backend has a server             older          a build that reports no backends
+//	older nothing is written as: older=nothing
+func reportService(check *Check, state string, options map[string]string) *Service {
+	weight, _ := strconv.Atoi(cmp.Or(options["soft_weight"], "-20"))
+	s := &Service{SoftWeight: weight, Stopped: state == "stopped", Overdue: state == "overdue", Empty: state == "empty"}
+	if nothing := state == "nothing" || options["older"] == "nothing"; nothing || state == "monitor" {
+		check.OK, check.Warn, check.Weight, check.NoServer, check.Unserved = false, true, weight, nothing, nothing
+		s.Lowered, s.MonitorFails = true, state == "monitor"
+	}
+	if state == "older" || options["older"] != "" {
+		return nil
+	}
+	kinds := map[string]Backend{
+		"lost":    {State: BackendBroken, Used: true, Proven: true, Missed: true, Failing: true},
+		"broken":  {State: BackendBroken},
+		"backup":  {State: BackendBroken, Used: true, Proven: true, Missed: true, Backup: true},
+		"shut":    {State: BackendShut},
+		"absent":  {State: BackendAbsent},
+		"unknown": {State: BackendUnknown},
+	}
+	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+		for _, name := range (Failure{Backends: options[kind]}).Names() {
+			b := kinds[kind]
+			b.Name = name
+			s.Backends = append(s.Backends, b)
+		}
+	}
+	for _, port := range []string{"80", "443"} {
+		b := Backend{State: BackendWorks}
+		if options["closed"] == port {
+			b = kinds["lost"]
+		}
+		b.Name, b.Port = "port "+port, true
+		s.Backends = append(s.Backends, b)
+	}
+	return s
+}
+
+// withDemand returns c with the backends of the demand that its report does not name: they work.
+func withDemand(c Candidate, d Demand) Candidate {
+	if c.service() == nil {
+		return c
+	}
+	r, s := *c.Report, *c.service()
+	s.Backends = slices.Clone(s.Backends)
+	for _, u := range d.Backends {
+		if _, listed := s.backend(u.Name); !listed {
+			s.Backends = append(s.Backends, Backend{Name: u.Name, State: BackendWorks})
+		}
+	}
+	r.Service, c.Report = &s, &r
+	return c
+}
+
+// backendCommand runs one of the commands about backends: see scenario.runCommand.
+func (s *scenario) backendCommand(words []string, options map[string]string) (answer string, err error) {
+	a := s.address("")
+	switch words[0] {
+	case "demand":
+		s.v.Demand = Demand{At: s.time(0)}
+		for _, name := range slices.Sorted(maps.Keys(options)) {
+			size, err := strconv.Atoi(options[name])
+			if err != nil {
+				return "", err
+			}
+			s.v.Demand.Backends = append(s.v.Demand.Backends, Usage{Name: name, Size: size})
+		}
+	case "trial":
+		a.Trial = Failure{Lowered: slices.Contains(words, "lowered"), Observed: slices.Contains(words, "observed")}
+		if len(words) > 1 {
+			a.Trial.Backends = words[1]
+		}
+	case "excuse":
+		s.commit(ExcuseFor(s.view(), words[1], s.time(0)))
+		a.Holder = words[1]
+	case "record":
+		s.commit(BackendEntries(s.view(), s.time(0)))
+	case "status":
+		return describeVerdict(Judge(s.view(), s.time(0))[0]), nil
+	}
+	return "", nil
+}
+
+func (s *scenario) commit(entries []Command) {
+	for _, c := range entries {
+		switch {
+		case c.FailedTrial != nil:
+			s.failedTrial = *c.FailedTrial
+		case c.Excuse != nil:
+			s.members[c.Excuse.Member].Excuse = *c.Excuse
+		case c.Demand != nil:
+			s.v.Demand = *c.Demand
+		}
+	}
+}
+
+func describeVerdict(v Verdict) string {
+	parts := []string{"clients are served"}
+	if v.Red() {
+		parts = []string{"red"}
+	}
+	if len(v.Failing) > 0 {
+		parts = append(parts, "failing: "+strings.Join(namesOf(v.Failing), ", "))
+	}
+	if len(v.OnBackup) > 0 {
+		parts = append(parts, "on backup servers: "+strings.Join(v.OnBackup, ", "))
+	}
+	for _, id := range slices.Sorted(maps.Keys(v.Lacking)) {
+		parts = append(parts, fmt.Sprintf("%s lacks %s", id, strings.Join(v.Lacking[id], ", ")))
+	}
+	if v.Alternative != "" {
+		parts = append(parts, fmt.Sprintf("the holder ranks %d, %s would serve (outranks: %v)", v.Rank, v.Alternative, v.Outranks))
+	}
+	return strings.Join(parts, "; ") + "\n"
+}

@@ -1,0 +1,79 @@
+package proxies
+
+import (
+	"bytes"
+	"strconv"
+)
+
+// The columns of `show stat` that matter here. Their positions never change (management guide, section 9.1).
+const (
+	colName           = 0
+	colSessions       = 4 // open now
+	colMaxSessions    = 6
+	colTotal          = 7 // of a backend: its requests or, in TCP mode, connections
+	colSent           = 9 // bytes
+	colDeniedRequests = 10
+	colBadRequests    = 12
+	colFailures       = 13 // requests that reached no server
+	colBrokenAnswers  = 14 // a server has closed the connection, or answers too late
+	colRetries        = 15
+	colStatus         = 17
+	colWeight         = 18
+	colActive         = 19 // of a backend: how many regular servers it uses; of a server: 0 for a backup server
+	colBackups        = 20 // of a backend: how many backup servers it can use
+	colFailedChecks   = 21 // empty if the server has no check of its own
+	colUnchanged      = 23 // seconds since it went up or down
+	colID             = 27
+	colTracked        = 31
+	colType           = 32
+	colRate           = 33
+	colMaxRate        = 34
+	colCheck          = 36 // result of the latest check, such as L7OK
+	colAnswers1xx     = 39 // the other classes follow; empty in TCP mode
+	colAnswers5xx     = 43
+	colOtherAnswers   = 44
+	colObserved       = 45 // how often `observe` has found too many errors
+	colRequests       = 48 // of a frontend
+	colMode           = 75
+	colIntercepted    = 80 // requests that a frontend has answered itself
+	colDeniedConns    = 81
+	colDeniedSessions = 82
+)
+
+// columns are the first columns of a line. They point into the line, so that a large table causes little garbage.
+type columns [colDeniedSessions + 1][]byte
+
+// split fills c from a line, and reports whether the line has enough columns. A comma between quotes belongs to its column:
+// the description of a failed check may have one.
+func (c *columns) split(line []byte) bool {
+	n, start, quoted := 0, 0, false
+	for i, char := range line {
+		if char == '"' {
+			quoted = !quoted
+		}
+		if char != ',' || quoted {
+			continue
+		}
+		c[n] = line[start:i]
+		n, start = n+1, i+1
+		if n == len(c) {
+			return true
+		}
+	}
+	return false
+}
+
+// number returns the number in a column; 0 if there is none.
+func (c *columns) number(column int) int {
+	if len(c[column]) == 0 {
+		return 0 // Atoi would allocate an error
+	}
+	n, _ := strconv.Atoi(string(c[column]))
+	return n
+}
+
+func (c *columns) is(column int, text string) bool { return string(c[column]) == text }
+
+func (c *columns) contains(column int, text string) bool {
+	return bytes.Contains(c[column], []byte(text))
+}

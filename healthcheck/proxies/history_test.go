@@ -1,0 +1,178 @@
+package proxies
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// describe returns the state of the backend name, and the facts that are true of it.
+func describe(s fsm.Service, name string) string {
+	i := slices.IndexFunc(s.Backends, func(b fsm.Backend) bool { return b.Name == name })
+	if i < 0 {
+		return "not listed"
+	}
+	b := s.Backends[i]
+	words := []string{string(b.State)}
+	for _, fact := range []struct {
+		word string
+		is   bool
+	}{{"used", b.Used}, {"backup", b.Backup}, {"missed", b.Missed}, {"errors", b.Errors}, {"failing", b.Failing}, {"stopped", s.Stopped}} {
+		if fact.is {
+			words = append(words, fact.word)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+// TestFactsAboutABackend: each story begins with ten seconds in which web works, and has no clients. Its server is down after
+// three failed checks.
+func TestFactsAboutABackend(t *testing.T) {
+	type (
+		haproxy = *fakeHAProxy
+		backend = *fakeBackend
+	)
+	for name, tc := range map[string]struct {
+		story func(haproxy, backend)
+		want  string
+	}{
+		"it answers":         {func(h haproxy, _ backend) { h.run(1, "web") }, "works used"},
+		"a check has failed": {func(h haproxy, b backend) { b.dead = true; h.run(1) }, "unknown"},
+		"one slow check has failed": {func(h haproxy, b backend) {
+			b.dead, h.inter = true, 10
+			h.run(10)
+			b.dead = false
+			h.run(19)
+		}, "unknown"},
+		"it is down for a moment":     {func(h haproxy, b backend) { b.dead = true; h.run(7) }, "unknown"},
+		"it is down, without clients": {func(h haproxy, b backend) { b.dead = true; h.run(8) }, "broken"},
+		"one client misses it":        {func(h haproxy, b backend) { b.dead = true; h.run(8); h.run(1, "web") }, "broken missed"},
+		"that was long ago":           {func(h haproxy, b backend) { b.dead = true; h.run(9, "web"); h.run(121) }, "broken used"},
+		"all clients miss it":         {func(h haproxy, b backend) { b.dead = true; h.run(9, "web") }, "broken used missed errors failing"},
+		"it is coming back":           {func(h haproxy, b backend) { b.dead = true; h.run(9); b.dead = false; h.run(1) }, "unknown"},
+		"it is just back":             {func(h haproxy, b backend) { b.dead = true; h.run(9, "web"); b.dead = false; h.run(6) }, "unknown used errors"},
+		"it has been back for 5 s":    {func(h haproxy, b backend) { b.dead = true; h.run(9, "web"); b.dead = false; h.run(7) }, "works used"},
+		"a reload shows it as up":     {func(h haproxy, b backend) { b.dead = true; h.run(9); h.reload(); h.inter = 99; h.run(9) }, "unknown"},
+		"reloads do not hide it": {func(h haproxy, b backend) {
+			b.dead, h.inter = true, 2
+			for range 5 {
+				h.reload()
+				h.run(2)
+			}
+		}, "broken"},
+		"a reload takes its servers": {func(h haproxy, b backend) { b.empty = true; h.reload(); h.run(7, "web") }, "broken used missed failing"},
+		"it is in maintenance":       {func(h haproxy, b backend) { b.maintenance = true; h.run(9) }, "shut"},
+		"it is renamed":              {func(h haproxy, b backend) { h.run(9, "web"); b.absent = true; h.reload(); h.run(20, "api") }, "absent"},
+		"it is unpublished":          {func(h haproxy, b backend) { h.run(9, "web"); b.unpub = true; h.run(11, "web") }, "absent used stopped"},
+		"it is published again": {func(h haproxy, b backend) {
+			h.run(9, "web")
+			b.unpub = true
+			h.run(11, "web")
+			b.unpub = false
+			h.run(1)
+		}, "works used"},
+		"a backup server stands in": {func(h haproxy, b backend) { b.dead, b.backupStatus = true, 200; h.run(50, "web") }, "unknown used backup missed"},
+		"it does for over a minute": {func(h haproxy, b backend) { b.dead, b.backupStatus = true, 200; h.run(64, "web") }, "broken used backup missed"},
+		"it only says sorry":        {func(h haproxy, b backend) { b.dead, b.backupStatus = true, 503; h.run(9, "web") }, "broken used backup missed errors failing"},
+		"a scanner asks twice": {func(h haproxy, b backend) {
+			b.dead, b.unchecked = true, true
+			h.run(1, "web")
+			h.run(9)
+			h.run(1, "web")
+		}, "works"},
+		"errors during a restart":     {func(h haproxy, b backend) { b.dead, b.unchecked = true, true; h.ask("web", 9); h.run(9) }, "works used errors"},
+		"its unchecked server is out": {func(h haproxy, b backend) { b.dead, b.unchecked = true, true; h.run(6, "web") }, "works used errors failing"},
+		"it answers again": {func(h haproxy, b backend) {
+			b.dead, b.unchecked = true, true
+			h.run(6, "web")
+			b.dead = false
+			h.run(5, "web")
+		}, "works used"},
+		"its server hangs":          {func(h haproxy, b backend) { h.run(5, "web"); b.hung = true; h.run(10, "web") }, "works used errors failing"},
+		"a visitor causes timeouts": {func(h haproxy, b backend) { b.hung = true; h.run(30, "web") }, "works errors"},
+		"a map is empty":            {func(h haproxy, _ backend) { h.run(5, "web"); h.reload(); h.run(10, "no such") }, "works used stopped"},
+		"one request still finds a backend": {func(h haproxy, _ backend) {
+			h.run(5, "web")
+			h.run(20, "no such")
+			h.run(1, "api", "no such")
+			h.run(10, "no such")
+		}, "works used stopped"},
+		"the map is back":                 {func(h haproxy, _ backend) { h.run(5, "web"); h.run(10, "no such"); h.run(1, "web") }, "works used"},
+		"a scanner comes to a quiet site": {func(h haproxy, _ backend) { h.run(9, "web"); h.run(9); h.run(60, "no such") }, "works used"},
+		"a scanner outlasts the clients":  {func(h haproxy, _ backend) { h.run(30, "web", "no such"); h.run(60, "no such") }, "works used"},
+		"HAProxy uses it for its logs":    {func(h haproxy, b backend) { b.mode, b.dead = "log", true; h.run(9, "web") }, "absent"},
+		"or for a SPOE agent":             {func(h haproxy, b backend) { b.mode, b.dead = "tcp", true; h.run(9, "web") }, "absent"},
+	} {
+		h := newFakeHAProxy("web", "api")
+		h.demand.Backends = []fsm.Usage{{Name: "web"}}
+		h.run(10)
+		tc.story(h, h.backend("web"))
+		if got := describe(h.service(), "web"); got != tc.want {
+			t.Errorf("%s: %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
+// TestErrorsBeforeTheStart: the counters that the first table shows say nothing about now.
+func TestErrorsBeforeTheStart(t *testing.T) {
+	h := newFakeHAProxy("web")
+	h.backend("web").dead = true
+	h.ask("web", 99)
+	h.run(20)
+	if got := describe(h.service(), "web"); got != "broken" || !slices.Equal(h.history.Missing(), []string{"web"}) {
+		t.Errorf("%s, missing %v", got, h.history.Missing())
+	}
+}
+
+// TestServersWithoutChecks: they hide no dead site, and a dead tool does not speak against a site that has no checks.
+func TestServersWithoutChecks(t *testing.T) {
+	for clients, want := range map[string]bool{"": true, "checked": true, "unchecked": false, "checked unchecked": true} {
+		h := newFakeHAProxy("checked", "unchecked")
+		h.backend("unchecked").unchecked = true
+		h.run(5, strings.Fields(clients)...)
+		h.backend("checked").dead = true
+		h.run(5)
+		if s := h.history.Servers(h.demand, h.now); s.CheckedDown != want || s.Unproven() != want || s.None() {
+			t.Errorf("clients of %q: %+v", clients, s)
+		}
+	}
+}
+
+// TestLargeTable: with clients on all of 2,000 backends, a lost one is found within the budget.
+func TestLargeTable(t *testing.T) {
+	var names []string
+	for i := range 2000 {
+		names = append(names, fmt.Sprint("site", i))
+	}
+	h := newFakeHAProxy(names...)
+	run := func() {
+		h.pass()
+		for _, b := range h.backends {
+			b.counts.requests++
+			if b.answers() {
+				b.counts.answers++
+			} else {
+				b.counts.failures++
+			}
+		}
+		h.read()
+	}
+	for range 60 {
+		run()
+	}
+	h.backend("site1999").dead, h.cost = true, 0
+	began := h.now
+	for !strings.HasPrefix(describe(h.service(), "site1999"), "broken used missed") {
+		if h.now.Sub(began) > 45*time.Second {
+			t.Fatal(describe(h.service(), "site1999"))
+		}
+		run()
+	}
+	if used := h.cost.Seconds() / h.now.Sub(began).Seconds(); used > 0.01 || len(h.service().Backends) > 64 {
+		t.Errorf("%.2f %% of a core, and %d backends in the report", 100*used, len(h.service().Backends))
+	}
+}

@@ -1,0 +1,78 @@
+package proxies
+
+import (
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// The largest configuration that buoy follows closely.
+const (
+	MaxBackends = 2500
+	MaxServers  = 25000
+)
+
+// Servers sums up the servers of all backends. Members of all builds understand what follows from it: a balancer without a
+// working server lowers its own priority.
+type Servers struct {
+	Known    bool // false in the zero value: HAProxy has not listed them
+	Backends int
+	Count    int
+	Up       bool // one can be used
+	Proven   bool // one that matters has passed its latest check, and its backend has not just been down
+	Complete bool // each backend that has servers works
+	// CheckedDown says that no backend with checks has a server left. Servers without a check say nothing against that,
+	// unless clients use only those.
+	CheckedDown bool
+}
+
+// None reports whether there are servers, but none that can be used.
+func (s Servers) None() bool { return s.Count > 0 && !s.Up }
+
+// Unproven reports whether it is not known that clients can be served. Right after its start HAProxy shows all servers as up.
+func (s Servers) Unproven() bool { return !s.Known || s.Count > 0 && !s.Proven }
+
+// TooMany reports whether the configuration is beyond the limit.
+func (s Servers) TooMany() bool { return s.Backends > MaxBackends || s.Count > MaxServers }
+
+// Servers sums up the servers. A backend whose servers have not been read yet may have checks.
+func (h *History) Servers(demand fsm.Demand, now time.Time) Servers {
+	s := Servers{Known: h.pid != 0, Backends: len(h.backends), Complete: true}
+	var anyChecked, checkedUp, checkedProven bool
+	for _, b := range h.backends {
+		if !b.hasServers() {
+			continue
+		}
+		read, d := b.current(h.pid), b.details
+		checked := b.pid == h.pid && (d.regular.checked || d.backup.checked)
+		proven := read && b.settled() && (d.regular.passed || b.onBackup() && d.backup.passed)
+		s.Count += max(b.serverCount(), 1)
+		s.Up, s.Proven = s.Up || b.line.usable(), s.Proven || proven
+		s.Complete = s.Complete && b.line.usable() && (!read || d.regular.passed)
+		anyChecked = anyChecked || checked
+		checkedUp = checkedUp || b.line.usable() && (checked || !read)
+		checkedProven = checkedProven || checked && proven
+	}
+	s.Complete = s.Complete && s.Count > 0
+	if anyChecked && !checkedProven && !h.clientsUseOnlyUnchecked(demand, now) {
+		s.CheckedDown, s.Proven = !checkedUp, false
+	}
+	return s
+}
+
+// clientsUseOnlyUnchecked reports whether clients use backends, and none of these has checks.
+func (h *History) clientsUseOnlyUnchecked(demand fsm.Demand, now time.Time) bool {
+	used := false
+	for _, b := range h.backends {
+		usage, _ := demand.Find(b.line.name)
+		usedHere := within(provenFor, b.usedAt, now) && within(provenFor, b.provenAt, now)
+		if usage.Size == 0 && !usedHere {
+			continue
+		}
+		if b.details.regular.checked || b.details.backup.checked || !b.line.usable() {
+			return false
+		}
+		used = true
+	}
+	return used
+}

@@ -1,0 +1,44 @@
+package systemd
+
+import (
+	"testing"
+	"time"
+)
+
+// TestBackends: on machines that `buoy setup` has set up, with the bridge, the address follows what clients get.
+func TestBackends(t *testing.T) {
+	s, _ := onDigitalOcean(t, 100*time.Millisecond)
+	s.setUp()
+	s.takesAdvice()
+	for _, m := range s.machines {
+		m.run(`printf 'backend tool\n\tserver s1 ` + backend1 + `:8080 check\n' >>/etc/haproxy/haproxy.cfg
+			sed -i 's/^\tbind :80$/&\n\tbind :8000/' /etc/haproxy/haproxy.cfg; systemctl reload haproxy
+			sed -i 's/^ports: .*/ports: [80, 8000]/' /etc/buoy/buoy.yaml; buoy reload; systemctl restart buoy-bridge
+			cp /etc/haproxy/haproxy.cfg good.cfg`)
+	}
+	first := s.machines[0]
+	first.until("all is well", "buoy status --check", "OK: 203.0.113.10 is on lb1")
+	customer := newCustomer(t, s.deliver)
+	s.served("lb1")
+
+	const withoutSite = "sed -i '/server app/d' /etc/haproxy/haproxy.cfg; systemctl reload haproxy"
+	s.machines[2].run(withoutSite)
+	first.until("a standby is a warning", "buoy status --check | tr -s '\n ' ' '", "lb3 could not serve app")
+	first.run(withoutSite)
+	s.served("lb2")
+	first.until("the move has its reason", "buoy history --json", "its clients miss app")
+
+	for _, m := range []*machine{first, s.machines[2]} {
+		m.run("cp good.cfg /etc/haproxy/haproxy.cfg; systemctl reload haproxy")
+	}
+	first.until("all is well again", "buoy status --check", "OK: 203.0.113.10 is on lb2")
+	s.machines[1].run("sed -i '/bind :8000/d' /etc/haproxy/haproxy.cfg; systemctl reload haproxy")
+	s.served("lb1", "lb3")
+	first.until("this move has its reason", "buoy history --json", "its clients miss port 8000")
+
+	customer.end()
+	customer.done.Wait()
+	if customer.moves > 2 {
+		t.Errorf("%d moves, want 2:\n%s", customer.moves, first.run("buoy history"))
+	}
+}
