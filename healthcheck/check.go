@@ -62,8 +62,9 @@ type Result struct {
 	// NoServer says that the balancer has servers, and that none has passed its latest check.
 	NoServer bool
 
-	// Missing are the first backends that have had no working server for SoftDelay.
-	Missing []string
+	// Missing are the first backends that have had no working server for SoftDelay. MissingTotal counts them all.
+	Missing      []string
+	MissingTotal int
 
 	// Service is what HAProxy does for clients; nil for other kinds. The Monitor adds what depends on earlier results.
 	Service *fsm.Service
@@ -130,8 +131,9 @@ type Status struct {
 	NoServer bool // the latest Result has found no server that is known to work
 	Unserved bool // clients get errors: for unservedDelay, the balancer has had no usable server
 
-	Missing []string     // as in the latest Result
-	Service *fsm.Service // likewise; nil if the check does not ask HAProxy, or should fail
+	Missing      []string     // as in the latest Result
+	MissingTotal int          // likewise
+	Service      *fsm.Service // likewise; nil if the check does not ask HAProxy, or should fail
 
 	Weight  int           // the check adds it to the priority now
 	Output  string        // of the latest run
@@ -142,7 +144,7 @@ type Status struct {
 }
 
 // Equal reports whether two statuses are the same except for what may differ after each run: NoServer, Unserved, Service,
-// Output, Process, Unit and Detect.
+// MissingTotal, Output, Process, Unit and Detect.
 func (s Status) Equal(o Status) bool {
 	return s.Name == o.Name && s.Known == o.Known && s.OK == o.OK && s.Fault == o.Fault && s.Warn == o.Warn &&
 		s.Weight == o.Weight && s.Since.Equal(o.Since) && slices.Equal(s.Missing, o.Missing)

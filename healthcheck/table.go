@@ -85,7 +85,11 @@ func (h *HAProxy) readTable(ctx context.Context, pid int) {
 func (h *HAProxy) startReading(ctx context.Context, pid int) bool {
 	t, now, site := &h.table, time.Now(), h.Site()
 	request, due := t.history.NextRequest(pid, site.Demand, now)
-	if !due || now.Before(t.retryAt) {
+	if !due { // the last reading is recent enough, even if the socket has failed since
+		t.waitingSince = time.Time{}
+		return false
+	}
+	if now.Before(t.retryAt) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tableTimeout)
@@ -197,7 +201,7 @@ func (h *HAProxy) addBackends(r Result, s socketResult, monitorFails bool) Resul
 	replaced := s.answer == answered && !s.info.stopping && s.info.pid != t.pid
 	service.Overdue = t.pid == 0 || replaced || t.overdue(time.Now())
 	service.SoftWeight, service.MonitorFails = h.softWeight, monitorFails
-	r.Service, r.Missing = &service, t.missing[:min(len(t.missing), fsm.MaxNames)]
+	r.Service, r.Missing, r.MissingTotal = &service, t.missing[:min(len(t.missing), fsm.MaxNames)], len(t.missing)
 	switch {
 	case r.State == Healthy && t.overdue(time.Now()):
 		r.State, r.Cause = SoftFailure, causeTable

@@ -107,7 +107,7 @@ func (t tracker) step(r Result, now time.Time) tracker {
 	t.status = t.judge(now)
 	t.status.Output, t.status.NoServer = r.Output, r.NoServer || r.Cause == causeBackends
 	t.status.Process = cmp.Or(r.Process, old.Process)
-	t.status.Missing, t.status.Service = r.Missing, t.service(r)
+	t.status.Missing, t.status.MissingTotal, t.status.Service = r.Missing, r.MissingTotal, t.service(r)
 	if !t.status.Equal(old) {
 		t.status.Since, t.status.Unit, t.status.Detect = now, r.Unit, 0
 		switch {

@@ -91,7 +91,10 @@ func NewMember(m fsm.Member, r *fsm.Report) Member {
 		out.Report, out.EffectivePriority, out.Process = *r, cmp.Or(r.Priority, m.Priority), r.Process
 	}
 	for _, c := range out.Report.Checks {
-		out.Checks = append(out.Checks, Check{Name: c.Name, OK: c.OK, Weight: c.Weight, Output: c.Output, Since: c.Since.UTC(), Missing: c.Missing})
+		out.Checks = append(out.Checks, Check{
+			Name: c.Name, OK: c.OK, Weight: c.Weight, Output: c.Output, Since: c.Since.UTC(),
+			Missing: c.Missing, MoreMissing: max(c.MissingTotal-len(c.Missing), 0),
+		})
 	}
 	return out
 }
@@ -131,6 +134,7 @@ type Check struct {
 	Weight int       `json:"weight"`
 	Output string    `json:"output"`
 	Since  time.Time `json:"since"`
-	// Missing are backends of HAProxy that have had no working server for some seconds, at most 8.
-	Missing []string `json:"missing_backends,omitempty"`
+	// Missing are backends of HAProxy that have had no working server for some seconds, at most 8. MoreMissing counts the rest.
+	Missing     []string `json:"missing_backends,omitempty"`
+	MoreMissing int      `json:"more_missing_backends,omitempty"`
 }

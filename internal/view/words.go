@@ -80,6 +80,8 @@ func (m Member) ChecksText() string {
 				output = append([]rune(strings.TrimSpace(string(output[:maxOutput-1]))), '…')
 			}
 			text = c.Name + " FAILS: " + string(output)
+		} else if c.MoreMissing > 0 {
+			text += " without " + fsm.ListNames(c.Missing, len(c.Missing)+c.MoreMissing)
 		} else if len(c.Missing) > 0 {
 			text += " without " + strings.Join(c.Missing, " and ")
 		}

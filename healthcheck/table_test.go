@@ -1,0 +1,40 @@
+package healthcheck
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/healthcheck/proxies"
+)
+
+// TestTableOnScheduleIsNotOverdue: a large table is read seldom, and one failure of the socket in between changes nothing.
+func TestTableOnScheduleIsNotOverdue(t *testing.T) {
+	h := NewHAProxy("unused", "", -20)
+	later := time.Now().Add(time.Hour) // so no reading is due, however slow this machine is
+	h.table.history.Update(proxies.Request{Overview: true}, proxies.Table{PID: 7}, later)
+	details, _ := h.table.history.NextRequest(7, h.Site().Demand, later)
+	h.table.history.Update(details, proxies.Table{PID: 7}, later)
+	h.table.pid = 7
+	h.table.noteWaiting(time.Now().Add(-time.Minute))
+	if !h.table.overdue(time.Now()) {
+		t.Error("not overdue while the socket fails")
+	}
+	h.refreshTable(t.Context(), socketResult{answer: answered, info: info{pid: 7}})
+	if h.table.overdue(time.Now()) {
+		t.Error("overdue although no reading is due")
+	}
+}
+
+// TestListOfMissingBackendsFits: the output is never cut before it says how many more there are.
+func TestListOfMissingBackendsFits(t *testing.T) {
+	h := NewHAProxy("unused", "", -20)
+	h.table.pid = 7
+	for range 2000 {
+		h.table.missing = append(h.table.missing, strings.Repeat("n", 64))
+	}
+	r := h.addBackends(Result{State: Healthy, Output: "process 7 answers"}, socketResult{answer: answered, info: info{pid: 7}}, false)
+	if !strings.HasSuffix(oneLine(r.Output), " and 1,997 more") || r.MissingTotal != 2000 {
+		t.Errorf("%+v", r)
+	}
+}
