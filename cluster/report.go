@@ -14,11 +14,14 @@ import (
 // SetHealth sets the results of the local checks, and whether systemd is starting a failed balancer again. detect is how
 // long it took to notice the change; the record of a move that follows contains it.
 func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duration) {
+	_, was := n.self.get()
 	r, changed := n.self.setChecks(checks, returning, detect)
 	if !changed {
 		return
 	}
-	n.logVerdict(r, detect)
+	if starting := was.Health == fsm.HealthUnknown && r.Health == fsm.HealthUnknown; !starting {
+		n.logVerdict(r, detect)
+	}
 	n.wakeUp()
 }
 
