@@ -27,7 +27,7 @@ func (s *State) fill() {
 	}
 }
 
-// clone returns a deep copy.
+// clone returns a copy that shares only Transitions with s.
 func (s State) clone() State {
 	s.Members = maps.Clone(s.Members)
 	s.Reports = maps.Clone(s.Reports)
@@ -43,7 +43,7 @@ func (s State) clone() State {
 	s.Absentees = slices.Clone(s.Absentees)
 	s.Orders = maps.Clone(s.Orders)
 	s.Pins = maps.Clone(s.Pins)
-	s.Transitions = slices.Clone(s.Transitions)
+	s.Transitions = slices.Clip(s.Transitions) // shared: an append must make another array
 	s.Refusals = slices.Clone(s.Refusals)
 	if s.Paused != nil {
 		s.Paused = new(*s.Paused)
@@ -194,10 +194,8 @@ func (s *State) putTransition(t Transition) {
 	if slices.ContainsFunc(s.Transitions, t.Is) {
 		return
 	}
-	s.Transitions = append(s.Transitions, t)
-	if extra := len(s.Transitions) - MaxTransitions; extra > 0 {
-		s.Transitions = slices.Delete(s.Transitions, 0, extra)
-	}
+	kept := s.Transitions[max(0, len(s.Transitions)-MaxTransitions+1):]
+	s.Transitions = slices.Concat(kept, []Transition{t}) // a new array: copies of s share the old one
 }
 
 func (s *State) drain(d Drain) Applied {

@@ -35,7 +35,7 @@ func New() *FSM {
 	return f
 }
 
-// State returns a deep copy of the replicated state.
+// State returns a copy of the replicated state.
 func (f *FSM) State() State {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -54,6 +54,20 @@ func (f *FSM) Demand() Demand {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.state.Demand
+}
+
+// Name returns the name of the member with this ID, or "" if there is none.
+func (f *FSM) Name(id string) string {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.state.Members[id].Name
+}
+
+// ClusterID returns State.ClusterID.
+func (f *FSM) ClusterID() string {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.state.ClusterID
 }
 
 // Apply is ApplyAt for an entry whose Arrival is not known.

@@ -336,7 +336,6 @@ func TestStateIsACopy(t *testing.T) {
 	want := asJSON(t, f.State())
 	s := f.State()
 	s.Reports["a"].Checks[0].Name = "mine"
-	s.Transitions[0].To = "mine"
 	delete(s.Members, "a")
 	delete(s.Reports, "a")
 	delete(s.Claims, addr(0))
@@ -344,6 +343,22 @@ func TestStateIsACopy(t *testing.T) {
 	s.Paused.By = "mine"
 	if got := asJSON(t, f.State()); got != want {
 		t.Errorf("changed from outside:\n%s\n%s", want, got)
+	}
+}
+
+// TestCopiesShareTheHistory: a leader takes many copies a second, and each must stay as it was.
+func TestCopiesShareTheHistory(t *testing.T) {
+	f := New()
+	for i := range 2 * MaxTransitions {
+		before := f.State()
+		want := asJSON(t, before)
+		f.applyEntry(t, entry{Command{Transition: &Transition{To: "a", At: time.Unix(int64(i), 0)}}, 1})
+		if got := asJSON(t, before); got != want {
+			t.Fatalf("move %d has changed an earlier copy:\n%s\n%s", i, want, got)
+		}
+	}
+	if a, b := f.State().Transitions, f.State().Transitions; len(a) != MaxTransitions || &a[0] != &b[0] {
+		t.Errorf("%d moves, want %d that both copies share", len(a), MaxTransitions)
 	}
 }
 

@@ -13,7 +13,7 @@ const (
 )
 
 // State is everything the members replicate. Values returned by FSM.State are deep
-// copies and belong to the caller.
+// copies and belong to the caller, except for Transitions, which nobody may change.
 type State struct {
 	// ClusterID is set when the cluster is created; a node with another one belongs to another cluster.
 	ClusterID string                 `json:"cluster_id"`
