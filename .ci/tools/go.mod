@@ -1,8 +1,10 @@
-// Pins the tools that `make test`, `make lint` and `make fmt` build, apart from the product's go.mod.
-// To raise a version: go get -C tools -tool NAME@VERSION
+// Pins the tools that the Makefile builds for tests and linting, apart from the product's go.mod.
+// To raise a version: go get -C .ci/tools -tool NAME@VERSION
 module github.com/buoy-lb/buoy/tools
 
-go 1.27.3
+go 1.26.0
+
+toolchain go1.27.3
 
 tool (
 	github.com/golangci/golangci-lint/v2/cmd/golangci-lint

@@ -32,7 +32,11 @@ type mailer struct {
 }
 
 func (m *mailer) name() string {
-	return m.scheme + "://" + net.JoinHostPort(m.host, strconv.Itoa(m.port))
+	return m.scheme + "://" + m.address()
+}
+
+func (m *mailer) address() string {
+	return net.JoinHostPort(m.host, strconv.Itoa(m.port))
 }
 
 // send sends one mail to all recipients.
@@ -45,8 +49,9 @@ func (m *mailer) send(ctx context.Context, alert message) (string, error) {
 	// the connection itself.
 	ctx, closeConn := context.WithCancel(ctx)
 	defer closeConn()
-	dial := func(_ context.Context, network, address string) (net.Conn, error) {
-		conn, err := m.dial(ctx, network, address)
+	// The address that the library passes lacks the brackets around an IPv6 address, so dial ignores it.
+	dial := func(context.Context, string, string) (net.Conn, error) {
+		conn, err := m.dial(ctx)
 		if err == nil {
 			context.AfterFunc(ctx, func() { _ = conn.Close() })
 		}
@@ -121,9 +126,9 @@ func (m *mailer) tlsConfig() *tls.Config {
 }
 
 // dial connects to the server. With smtps it has verified the certificate when it returns.
-func (m *mailer) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (m *mailer) dial(ctx context.Context) (net.Conn, error) {
 	if m.scheme == "smtps" {
-		return (&tls.Dialer{Config: m.tlsConfig()}).DialContext(ctx, network, address)
+		return (&tls.Dialer{Config: m.tlsConfig()}).DialContext(ctx, "tcp", m.address())
 	}
-	return new(net.Dialer).DialContext(ctx, network, address)
+	return new(net.Dialer).DialContext(ctx, "tcp", m.address())
 }

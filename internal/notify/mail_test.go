@@ -267,6 +267,18 @@ func TestMailToALocalRelay(t *testing.T) {
 	}
 }
 
+func TestMailToAnIPv6Address(t *testing.T) {
+	// An IPv4 address in IPv6 notation needs the brackets too, and works on a machine without IPv6.
+	m := newMailServer(t, false, func(m *mailServer, s *smtp.Server) { m.open, s.TLSConfig = true, nil })
+	m.addr = strings.Replace(m.addr, "127.0.0.1", "[::ffff:127.0.0.1]", 1)
+	if _, err := m.target("smtp://HOST/?from=buoy@example.com&to=ops@example.com&starttls=no").send(t.Context(), testMessage); err != nil {
+		t.Fatal(err)
+	}
+	if len(m.mails) != 1 {
+		t.Errorf("got %+v", m.mails)
+	}
+}
+
 // TestMailToAServerThatHangs: if the server accepts and then sends nothing, the end of the context ends the
 // attempt and closes the connection.
 func TestMailToAServerThatHangs(t *testing.T) {

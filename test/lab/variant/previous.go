@@ -44,7 +44,7 @@ func BuildRelease(ctx context.Context, root, commit, out string) error {
 	unpack := exec.CommandContext(ctx, "tar", "-xf", archive, "-C", dir)
 	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false",
 		"-ldflags", "-s -w -X main.version="+commit[:7], "-o", out, "./cmd/buoy")
-	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOTOOLCHAIN=auto") // a release may need a newer Go
 	for _, cmd := range []*exec.Cmd{git("archive", "-o", archive, commit), unpack, build} {
 		if said, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("release %s: %s: %w\n%s", commit, cmd, err, bytes.TrimSpace(said))
