@@ -53,7 +53,7 @@ type contestant struct {
 
 // contestants are in the order of the tables.
 var contestants = []contestant{
-	{Buoy{}, "buoy", "timing: lan, everything else as in the README"},
+	{Buoy{}, "buoy", "timing: lan, all else at its default"},
 	{Usual, Usual.ID, "keepalived as people run it: VRRPv2, advert 1 s, pidof every 2 s; asks the cloud once"},
 	{Tuned, Tuned.ID, "keepalived well tuned: VRRPv3, advert 100 ms, track_process; asks the cloud once"},
 	{Floor, Floor.ID, "keepalived at its limits (not recommended): VRRPv3, advert 10 ms, priorities 254 to 252"},

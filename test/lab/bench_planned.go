@@ -98,7 +98,6 @@ func (l *Lab) planned(ctx context.Context, b Bench, r *report.Results) (err erro
 // measure causes a planned move so many times.
 func (w *World) measure(ctx context.Context, m plannedMove) (report.Planned, error) {
 	p := report.Planned{What: m.title, Times: m.times}
-	began := clock.Boottime()
 	h, _ := w.History()
 	before := checker.Planned(h)
 	for range m.times {
@@ -123,7 +122,6 @@ func (w *World) measure(ctx context.Context, m plannedMove) (report.Planned, err
 	after := checker.Planned(h)
 	p.Moves, p.Requests = after.Moves-before.Moves, after.Requests-before.Requests
 	p.Cut, p.Failed = after.Cut-before.Cut, after.Failed-before.Failed
-	p.Decided = w.decided(began)
 	return p, nil
 }
 
@@ -146,20 +144,4 @@ func (w *World) once(ctx context.Context, m plannedMove) ([]float64, error) {
 		return nil, err
 	}
 	return m.do(ctx, s)
-}
-
-// decided is, in ms, how long each order to move the address took from the leader's decision to the cloud,
-// since began.
-func (w *World) decided(began time.Duration) (out []float64) {
-	for _, to := range w.Balancers {
-		for _, from := range w.Balancers {
-			for _, l := range from.said("decision") {
-				asked := w.askedSince(l.At, to)
-				if l.At > began && l.Target == to.Name && asked != 0 && asked-l.At < time.Second {
-					out = append(out, ms(asked-l.At))
-				}
-			}
-		}
-	}
-	return out
 }

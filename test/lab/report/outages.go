@@ -59,6 +59,7 @@ func outageCell(trials []Trial) string {
 		}
 		return Summarise(values).P50
 	}
-	return fmt.Sprintf("%s<br>%.0f failed, %.0f moves", pair(s.Summary),
-		median(func(t Trial) int { return t.Failed }), median(func(t Trial) int { return t.Moves }))
+	failed := median(func(t Trial) int { return t.Failed })
+	moves := median(func(t Trial) int { return t.Moves })
+	return fmt.Sprintf("%s<br>%.0f failed, %s", pair(s.Summary), failed, count(int(moves), "move"))
 }

@@ -15,23 +15,21 @@ type Planned struct {
 	Failed   int `json:"failed"`
 	// Refused is how many did not succeed at once, and were tried again.
 	Refused int `json:"refused"`
-	// Decided and Asked are milliseconds until the cloud is asked: from the leader's decision, and from
-	// the start of the operator's command, if there was one.
-	Decided []float64 `json:"decided"`
-	Asked   []float64 `json:"asked"`
+	// Asked holds the milliseconds from the start of the operator's command, if there was one, until the cloud was asked.
+	Asked []float64 `json:"asked"`
 }
 
 func planned(r Results) []byte {
 	g := plannedGrid(r, escape, "Planned move", "Times", "Moves", "Refused", "Requests", "Failed", "Cut by the move",
-		"Decided until asked", "Command until asked")
+		"Command until asked")
 	return g.bytes()
 }
 
 func plannedGrid(r Results, text func(string) string, head ...string) grid {
-	g := grid{head: head, align: "lrrrrrrrr"}
+	g := grid{head: head, align: "lrrrrrrr"}
 	for _, p := range r.Planned {
 		g.add(text(p.What), strconv.Itoa(p.Times), strconv.Itoa(p.Moves), strconv.Itoa(p.Refused), strconv.Itoa(p.Requests),
-			strconv.Itoa(p.Failed), strconv.Itoa(p.Cut), times(p.Decided), times(p.Asked))
+			strconv.Itoa(p.Failed), strconv.Itoa(p.Cut), times(p.Asked))
 	}
 	return g
 }

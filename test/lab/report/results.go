@@ -8,7 +8,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 )
 
@@ -187,7 +186,7 @@ func (r Results) check() error {
 		}
 	}
 	for _, p := range r.Planned {
-		for _, v := range slices.Concat(p.Decided, p.Asked) {
+		for _, v := range p.Asked {
 			if math.IsNaN(v) || math.IsInf(v, 0) {
 				return fmt.Errorf("results: planned move %q has a time that is not a number", p.What)
 			}
