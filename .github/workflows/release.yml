@@ -1,0 +1,42 @@
+# Builds the packages for a tag such as v0.1.0, and attaches them and their checksums to the tag's release.
+name: release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+
+permissions:
+  contents: read
+
+jobs:
+  release:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write # to create the release
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # The version comes from the tags and the history.
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod # the version in its toolchain line
+          cache: false # A release uses nothing that another run has built.
+      - run: make test dist
+      - name: Attach the files
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+          TAG: ${{ github.ref_name }}
+        run: |
+          if gh release view "$TAG" >/dev/null 2>&1; then
+            gh release upload "$TAG" dist/*
+            exit
+          fi
+          prerelease=false
+          if [[ $TAG == *-* ]]; then
+            prerelease=true
+          fi
+          gh release create "$TAG" dist/* --verify-tag --prerelease="$prerelease" \
+            --notes "CHANGELOG.md says what has changed. To check the files: sha256sum --check --ignore-missing SHA256SUMS"
