@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"testing"
 	"time"
 
@@ -13,43 +12,6 @@ import (
 func threeWithPeers(t *testing.T, body func(t *testing.T, w *world)) {
 	t.Helper()
 	threeWith(t, func(n *testNode) { n.seeds = []string{"10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"} }, body)
-}
-
-// TestAbsentMemberReturns: a member that was removed because it was absent joins again by itself.
-func TestAbsentMemberReturns(t *testing.T) {
-	for name, tc := range map[string]struct {
-		away func(w *world, lb3 *testNode)
-		back func(w *world, lb3 *testNode)
-	}{
-		"it was off":     {func(_ *world, lb3 *testNode) { lb3.quit() }, func(_ *world, lb3 *testNode) { lb3.boot() }},
-		"it was cut off": {func(w *world, _ *testNode) { w.isolate("lb3", true) }, func(w *world, _ *testNode) { w.isolate("lb3", false) }},
-		"it returns while there is no leader": {func(_ *world, lb3 *testNode) { lb3.quit() }, func(w *world, lb3 *testNode) {
-			w.nodes["lb1"].kill()
-			lb3.boot()
-			time.Sleep(time.Minute)
-			if n := len(lb3.Members.Servers()); n != 3 {
-				w.t.Errorf("lb3 has a configuration of %d members without a word from a leader, want the old one", n)
-			}
-			w.nodes["lb1"].boot()
-		}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			threeWithPeers(t, func(t *testing.T, w *world) {
-				lb3 := w.nodes["lb3"]
-				w.removeAbsent()
-				tc.away(w, lb3)
-				time.Sleep(2 * removeAfter)
-				if got := w.nodes["lb1"].members(); len(got) != 2 {
-					t.Fatalf("the members are %v, want lb3 to be removed", got)
-				}
-				tc.back(w, lb3)
-				lb3.awaitRestart(30 * time.Second)
-				w.awaitMembers("lb1", "lb2", "lb3")
-				w.settles("lb1", 10*time.Second)
-				w.cloud.checkWrites(t)
-			})
-		})
-	}
 }
 
 // TestRemovedMemberStaysOut: what an operator removes does not join again by itself, even if it has been absent for
@@ -68,37 +30,4 @@ func TestRemovedMemberStaysOut(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.awaitMembers("lb1", "lb2")
 	})
-}
-
-// TestSimKillsDuringTheRemovalOfAnAbsent: the leader dies after any of its writes. The member joins again all the same.
-func TestSimKillsDuringTheRemovalOfAnAbsent(t *testing.T) {
-	for n, died := 1, true; died; n++ {
-		t.Run(fmt.Sprint("after write ", n), func(t *testing.T) {
-			threeWithPeers(t, func(t *testing.T, w *world) {
-				w.removeAbsent()
-				lb1, lb3 := w.nodes["lb1"], w.nodes["lb3"]
-				lb3.kill()
-				w.until(func() bool { return lb1.replica.State().Absences[lb3.member.ID] > 0 })
-				time.Sleep(removeAfter * 96 / 100)
-				k := &pendingKill{killed: make(chan struct{}), mayEnd: make(chan struct{})}
-				k.writes.Store(int64(n))
-				lb1.pendingKill.Store(k)
-				select {
-				case <-k.killed:
-					w.restart(lb1, k)
-				case <-time.After(20 * time.Second):
-					died = false
-				}
-				lb1.pendingKill.Store(nil)
-				w.removeAbsent()
-				w.until(func() bool { return len(w.nodes["lb2"].members()) == 2 })
-				lb3.boot()
-				lb3.awaitRestart(30 * time.Second)
-				w.awaitCluster([]string{"lb1", "lb2", "lb3"})
-			})
-		})
-		if t.Failed() {
-			return
-		}
-	}
 }

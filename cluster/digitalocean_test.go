@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -328,4 +329,40 @@ func (s peers) Do(ctx context.Context, _, address string, r fsm.Request) (string
 
 func (peers) IsMember(context.Context, string, string) (fsm.Membership, error) {
 	return fsm.Membership{Member: true}, nil
+}
+
+// warnings collects what the members log as a warning or an error. It is safe for concurrent use.
+type warnings struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+func (w *warnings) Write(b []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lines = append(w.lines, string(b))
+	return len(b), nil
+}
+
+func (w *warnings) clear() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lines = nil
+}
+
+// about returns the warnings that concern the address or the right to write to the cloud.
+func (w *warnings) about() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var found []string
+	for _, line := range w.lines {
+		if strings.Contains(line, "address") || strings.Contains(line, "self-test") || strings.Contains(line, "cloud") {
+			found = append(found, line)
+		}
+	}
+	return strings.Join(found, "")
+}
+
+func (w *warnings) logger(name string) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Warn, Output: w})
 }

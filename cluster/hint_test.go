@@ -1,3 +1,5 @@
+//go:build full
+
 package cluster
 
 import (
@@ -5,9 +7,6 @@ import (
 	"testing"
 	"time"
 )
-
-// withHints gives the machines hints that are a second late.
-func withHints(w *world) { w.cloud.giveHints(time.Second) }
 
 // repaired moves the address away from lb1, and returns how long it took to come back.
 func (w *world) repaired(to string, within time.Duration) time.Duration {

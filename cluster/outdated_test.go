@@ -1,54 +1,16 @@
+//go:build full
+
 package cluster_test
 
 import (
 	"net/netip"
-	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/fsm"
 )
-
-// warnings collects what the members log as a warning or an error. It is safe for concurrent use.
-type warnings struct {
-	mu    sync.Mutex
-	lines []string
-}
-
-func (w *warnings) Write(b []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.lines = append(w.lines, string(b))
-	return len(b), nil
-}
-
-func (w *warnings) clear() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.lines = nil
-}
-
-// about returns the warnings that concern the address or the right to write to the cloud.
-func (w *warnings) about() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	var found []string
-	for _, line := range w.lines {
-		if strings.Contains(line, "address") || strings.Contains(line, "self-test") || strings.Contains(line, "cloud") {
-			found = append(found, line)
-		}
-	}
-	return strings.Join(found, "")
-}
-
-func (w *warnings) logger(name string) hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Warn, Output: w})
-}
 
 // outdatedCluster runs test with a cluster of three that has been at rest for two minutes, lb1 with the address, and an
 // API that shows holders as old as lag.

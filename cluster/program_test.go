@@ -1,9 +1,9 @@
+//go:build full
+
 package cluster
 
 import (
-	"context"
 	"fmt"
-	"net/netip"
 	"testing"
 	"time"
 
@@ -11,28 +11,10 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// program is the provider of a node that moves the address with a program, as provider: command does without a holder
-// program.
-type program struct{ node *testNode }
-
 var _ interface {
 	assigner.Provider
 	assigner.Local
 } = program{}
-
-func (p program) Local() {}
-
-func (p program) Self(context.Context) (string, error) { return p.node.member.Instance, nil }
-
-func (p program) Holder(context.Context, netip.Addr) (assigner.Holding, error) {
-	return assigner.Holding{Unknown: true}, nil
-}
-
-func (p program) Claim(ctx context.Context, ip netip.Addr, instance string, check func() error) (string, error) {
-	return "", (&claimer{p.node}).write(ctx, assigner.Request{IP: ip, Instance: instance, Epoch: assigner.Epoch(ctx)}, check)
-}
-
-func (p program) Pending(context.Context, netip.Addr, string) (bool, error) { return false, nil }
 
 // threeWithPrograms is three with the provider program.
 func threeWithPrograms(t *testing.T, body func(t *testing.T, w *world)) {

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -54,101 +53,6 @@ func (n *testNode) changesOfMembers() (changes int) {
 		}
 	}
 	return changes
-}
-
-// TestHalfSwitchedOff: three of six members are shut down cleanly, and then the holder dies. Its address moves, and
-// all vote again when they are back.
-func TestHalfSwitchedOff(t *testing.T) {
-	for name, tc := range map[string]struct {
-		off      []string
-		together bool
-		holder   string // after that
-		next     string
-	}{
-		"one by one":                          {[]string{"lb4", "lb5", "lb6"}, false, "lb1", "lb2"},
-		"at the same moment":                  {[]string{"lb4", "lb5", "lb6"}, true, "lb1", "lb2"},
-		"the leader first":                    {[]string{"lb1", "lb5", "lb6"}, false, "lb2", "lb3"},
-		"at the same moment, the leader, too": {[]string{"lb1", "lb2", "lb6"}, true, "lb3", "lb4"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T, w *world) {
-				all := w.formed(6)
-				if tc.together {
-					w.quitAtOnce(tc.off...)
-				} else {
-					for _, name := range tc.off {
-						w.nodes[name].quit()
-					}
-				}
-				time.Sleep(reachableFor + tickInterval)
-				w.settles(tc.holder, 10*time.Second)
-				if n := w.voters(); n != 3 {
-					t.Errorf("%d members vote, want the 3 that are on", n)
-				}
-				for _, m := range w.leader().Status().Members {
-					if m.Off != slices.Contains(tc.off, m.ID) {
-						t.Errorf("%s is shown as switched off: %v", m.ID, m.Off)
-					}
-				}
-				if found := w.leader().Status().Problems; len(found) > 0 {
-					t.Errorf("it is a problem that members are switched off: %+v", found)
-				}
-				w.nodes[tc.holder].kill()
-				w.settles(tc.next, 10*time.Second)
-				for _, name := range append(tc.off, tc.holder) {
-					w.nodes[name].boot()
-				}
-				w.awaitMembers(all...)
-				w.settles("lb1", 20*time.Second)
-				w.cloud.checkWrites(t)
-			})
-		})
-	}
-}
-
-// TestSimVotesThatStay: a vote is taken only where that lowers the majority, and only if three voters remain. With two of
-// three off, there is no leader.
-func TestSimVotesThatStay(t *testing.T) {
-	for _, tc := range []struct{ size, off, voters int }{{3, 1, 3}, {3, 2, 0}, {4, 1, 3}, {4, 2, 3}, {5, 1, 5}, {5, 2, 3}, {5, 3, 3}, {7, 4, 3}} {
-		t.Run(fmt.Sprintf("%d of %d off", tc.off, tc.size), func(t *testing.T) {
-			bubble(t, func(t *testing.T, w *world) {
-				all := w.formed(tc.size)
-				if took := w.quitAtOnce(all[tc.size-tc.off:]...); took > time.Second {
-					t.Errorf("the stop took %v", took)
-				}
-				time.Sleep(10 * time.Second)
-				if n := w.voters(); n != tc.voters {
-					t.Errorf("%d members vote, want %d", n, tc.voters)
-				}
-				for _, name := range all[tc.size-tc.off:] {
-					w.nodes[name].boot()
-				}
-				w.awaitMembers(all...)
-			})
-		})
-	}
-}
-
-// TestSimRebootsInARow: all machines are rebooted one after the other, each as soon as the former one runs again.
-func TestSimRebootsInARow(t *testing.T) {
-	for _, size := range []int{4, 6} {
-		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			bubble(t, func(t *testing.T, w *world) {
-				all := w.formed(size)
-				for _, name := range all {
-					w.nodes[name].quit()
-					time.Sleep(20 * time.Second)
-					if w.leader() == nil {
-						t.Fatalf("no leader while %s reboots", name)
-					}
-					w.nodes[name].boot()
-				}
-				w.awaitMembers(all...)
-				w.settles("lb1", 20*time.Second)
-				w.cloud.checkWrites(t)
-			})
-		})
-	}
 }
 
 // TestStopThatTheLeaderOnlyHears: a member of an older build reports that it stops, and does not wait for anything.
@@ -220,20 +124,6 @@ func TestStopWithoutAMajority(t *testing.T) {
 			t.Errorf("the stop took %v", took)
 		}
 	})
-}
-
-// TestSimKillsDuringAStop: a member is switched off while it, or the leader, dies after any of its writes.
-func TestSimKillsDuringAStop(t *testing.T) {
-	for _, victim := range []string{"lb1", "lb4"} {
-		for n, died := 1, true; died; n++ {
-			t.Run(fmt.Sprintf("%s dies after write %d", victim, n), func(t *testing.T) {
-				bubble(t, func(t *testing.T, w *world) { died = w.survivesKillDuringAStop(victim, n) })
-			})
-			if !died && n == 1 {
-				t.Errorf("%s writes nothing: no moment was tried", victim)
-			}
-		}
-	}
 }
 
 // survivesKillDuringAStop switches lb4 off while victim dies after its n-th write. It returns false if there are fewer

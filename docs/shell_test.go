@@ -14,7 +14,7 @@ var typists = map[string]string{
 	"README.md: make demo":                 "test/demo_test.go",
 	"benchmarks.md: make bench":            "test/lab/buoy-lab/main_test.go",
 	"command.md: #!/bin/sh":                "assigner/command/keepalived_test.go",
-	"command.md: buoy assign 203.0.113.10": "cmd/buoy/testdata/assign.txtar",
+	"command.md: buoy assign 203.0.113.10": "cmd/buoy/testdata/full/assign.txtar",
 	"from-keepalived.md: # on lb":          "test/systemd/migration_test.go",
 	"by-hand.md: for n in":                 "test/systemd/service_test.go",
 	"by-hand.md: make deb":                 "test/systemd/service_test.go",
@@ -24,7 +24,7 @@ var typists = map[string]string{
 	"probe.md: mkdir /srv/who":             "cmd/buoy/testdata/e2e/probe.txtar",
 	"probe.md: export DO_TOKEN":            "cmd/buoy/testdata/e2e/probe.txtar",
 	"probe.md: export HCLOUD_TOKEN":        "cmd/buoy/testdata/e2e/probe.txtar",
-	"security.md: umask 077":               "cmd/buoy/testdata/pki.txtar",
+	"security.md: umask 077":               "cmd/buoy/testdata/full/pki.txtar",
 }
 
 var shellBlock = regexp.MustCompile("(?m)^ *```sh\n *(.*)$")

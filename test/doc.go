@@ -1,6 +1,6 @@
 // Package test proves the whole: the built binary, real HAProxies and the fake cloud,
-// put together by package sandbox. `make test` runs TestEndToEnd, `make e2e` the tests named
-// TestE2E..., and `make figures` measures.
+// put together by package sandbox. `make test` runs TestEndToEnd. The other tests have the
+// build tag full: `make e2e` runs the tests named TestE2E..., and `make figures` measures.
 //
 // TestE2ELayer2 has no cloud: network namespaces on a bridge, and the neighbours' view of who
 // holds the address.

@@ -3,11 +3,11 @@ package test
 import (
 	"context"
 	"fmt"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 func form(ctx context.Context, s *story) error {
@@ -26,116 +26,28 @@ func startHAProxy(name string) func(context.Context, *story) error {
 	return func(ctx context.Context, s *story) error { return s.w.Node(name).StartHAProxy(ctx) }
 }
 
-func killDaemon(name string) func(context.Context, *story) error {
-	return func(_ context.Context, s *story) error { s.w.Node(name).KillDaemon(); return nil }
-}
-
-func startDaemon(name string) func(context.Context, *story) error {
-	return func(ctx context.Context, s *story) error { return s.w.Node(name).StartDaemon(ctx) }
-}
-
 const outranks = "lb1 outranks 150>100"
 
-// TestEndToEnd: the address follows a healthy HAProxy and a daemon that runs, and is taken back.
+// TestEndToEnd is the failover of the quick suite, with real daemons and real HAProxies: the address follows a healthy
+// HAProxy, and is taken back from a stranger.
 func TestEndToEnd(t *testing.T) {
-	s := newStory(t, []int{150, 100, 50}, true)
-	for _, n := range s.w.Nodes() { // no step needs the timers, and on a very busy machine even those of a WAN run out
-		s.must(n.WriteConfig(sandbox.Settings{Priority: n.Settings.Priority, Timing: "{heartbeat: 2s}"}))
-	}
-	s.step("form a cluster with init and join", 2*bound, form, "lb1")
+	s := &story{T: t, w: newWorld(t, testutil.Buoy(t), []int{150, 100, 50}, true)}
+	s.formWithLongTimers()
 
 	s.told("kill HAProxy on the holder", bound, killHAProxy("lb1"), move{"lb1", "lb2", "lb1 is in FAULT"})
 	s.told("start HAProxy again: preempting", bound, startHAProxy("lb1"), move{"lb2", "lb1", outranks})
 
-	s.told("kill -9 the holder's daemon", bound, killDaemon("lb1"), move{"lb1", "lb2", "the daemon of lb1 has stopped"})
-	s.told("start the daemon again: preempting", bound, startDaemon("lb1"), move{"lb2", "lb1", outranks})
-
 	s.told("steal the address", verifyBound, steal, move{"199", "lb1", "had been moved away"})
 }
 
-// TestE2EFaults: the node of the highest priority that can hold the address does.
-func TestE2EFaults(t *testing.T) {
-	t.Parallel() // it mostly waits
-	s := newStory(t, []int{150, 100, 50}, true)
-	s.step("form a cluster with init and join", 2*bound, form, "lb1")
-
-	s.told("stop the holder's daemon", bound, stopDaemonServed("lb1"), move{"lb1", "lb2", "shutting down"})
-	s.told("start the stopped daemon: preempting", bound, startDaemon("lb1"), move{"lb2", "lb1", outranks})
-
-	s.told("hang HAProxy on the holder", bound, func(_ context.Context, s *story) error {
-		s.w.Node("lb1").HAProxy.Signal(syscall.SIGSTOP)
-		return nil
-	}, move{"lb1", "lb2", "lb1 is in FAULT"})
-	s.told("resume HAProxy", bound, func(_ context.Context, s *story) error {
-		s.w.Node("lb1").HAProxy.Signal(syscall.SIGCONT)
-		return nil
-	}, move{"lb2", "lb1", outranks})
-
-	s.step("revoke the holder's token: another member writes for it", verifyBound, func(ctx context.Context, s *story) error {
-		s.w.Node("lb1").RevokeToken()
-		if err := s.w.MoveAddressAway(); err != nil {
-			return err
-		}
-		if _, err := s.w.WaitHolder(ctx, "lb1"); err != nil {
-			return err
-		}
-		return s.leads(ctx, "lb2")
-	}, "lb1")
-	s.step("restore the token: leadership follows the address", verifyBound, func(ctx context.Context, s *story) error {
-		s.w.Node("lb1").RestoreToken()
-		return s.leads(ctx, "lb1")
-	}, "lb1")
-
-	s.told("add a fourth node of the highest priority", 2*bound, addNode(200), move{"lb1", "lb4", "lb4 outranks 200>150"})
-	s.step("restart all daemons at once", 2*bound, restartAll, "lb4")
-	s.votersAre(4)
-	s.step("lose the quorum and regain it", 2*bound, loseQuorum, "lb1")
-}
-
-// TestE2ENoPreempt: who has the address keeps it while its checks pass.
-func TestE2ENoPreempt(t *testing.T) {
-	t.Parallel() // it mostly waits
-	s := newStory(t, []int{150, 100, 50}, false)
-	s.step("form a cluster with init and join", 2*bound, form, "lb1")
-
-	s.step("kill HAProxy on the holder", bound, killHAProxy("lb1"), "lb2")
-	s.stays("start HAProxy again", startHAProxy("lb1"), "lb1", "lb2")
-
-	s.step("kill -9 the holder's daemon: the best of the others follows", bound, killDaemon("lb2"), "lb1")
-	s.stays("start the daemon of lower priority", startDaemon("lb2"), "lb2", "lb1")
-
-	s.step("stop the holder's daemon", bound, stopDaemonServed("lb1"), "lb2")
-	s.stays("start the daemon of higher priority", startDaemon("lb1"), "lb1", "lb2")
-}
-
-// stopDaemonServed stops a daemon in good order while a client asks for pages: a
-// planned switch, in which no request may fail.
-func stopDaemonServed(name string) func(context.Context, *story) error {
-	return func(ctx context.Context, s *story) error {
-		served, cancel := context.WithCancel(ctx)
-		traffic, done := s.w.NewClient(), make(chan struct{})
-		go func() {
-			defer close(done)
-			traffic.Run(served)
-		}()
-		defer func() { cancel(); <-done }()
-		if err := traffic.WaitServed(ctx); err != nil {
-			return err
-		}
-		if err := s.w.Node(name).Daemon.Stop(ctx); err != nil {
-			return err
-		}
-		if _, err := s.w.WaitHolder(ctx, "lb2"); err != nil {
-			return err
-		}
-		if err := traffic.WaitServed(ctx); err != nil {
-			return err
-		}
-		if o := traffic.Reset(); o.Failed > 0 {
-			return fmt.Errorf("%d of %d requests failed: %w", o.Failed, o.Requests, o.LastError)
-		}
-		return nil
+// formWithLongTimers forms the cluster for steps that need no timer of raft. On a very busy machine, even the timers of a
+// WAN run out.
+func (s *story) formWithLongTimers() {
+	s.Helper()
+	for _, n := range s.w.Nodes() {
+		s.must(n.WriteConfig(sandbox.Settings{Priority: n.Settings.Priority, Timing: "{heartbeat: 2s}"}))
 	}
+	s.step("form a cluster with init and join", 2*bound, form, "lb1")
 }
 
 // steal takes the address away behind buoy's back; one write brings it back.
@@ -151,61 +63,4 @@ func steal(ctx context.Context, s *story) error {
 		return fmt.Errorf("%d writes, want 1", writes)
 	}
 	return nil
-}
-
-func addNode(priority int) func(context.Context, *story) error {
-	return func(ctx context.Context, s *story) error {
-		n, err := s.w.AddNode(priority)
-		if err != nil {
-			return err
-		}
-		if err := n.WriteConfig(sandbox.Settings{Priority: priority, Timing: "wan"}); err != nil { // as the others
-			return err
-		}
-		if err := n.StartHAProxy(ctx); err != nil {
-			return err
-		}
-		if err := n.StartDaemon(ctx); err != nil {
-			return err
-		}
-		_, err = n.Buoy(ctx, "join", s.w.Node("lb2").Address) // a follower shows the way
-		return err
-	}
-}
-
-// restartAll is a power failure: all daemons end at once and come back.
-func restartAll(ctx context.Context, s *story) error {
-	for _, n := range s.w.Nodes() {
-		n.KillDaemon()
-	}
-	for _, n := range s.w.Nodes() {
-		if err := n.StartDaemon(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// loseQuorum leaves two of four: nobody may write, whatever happens. Then a third is back.
-func loseQuorum(ctx context.Context, s *story) error {
-	s.w.Node("lb4").KillDaemon()
-	s.w.Node("lb1").KillDaemon()
-	before := len(s.w.Cloud.Writes(time.Time{}))
-	if err := s.w.MoveAddressAway(); err != nil {
-		return err
-	}
-	err := sandbox.Poll(ctx, "lb2 to see that nobody leads", func(ctx context.Context) error {
-		status, err := s.w.Node("lb2").Status(ctx)
-		if err == nil && status.Raft.Leader != "" {
-			err = fmt.Errorf("leader %s", status.Raft.Leader)
-		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	if after := len(s.w.Cloud.Writes(time.Time{})); after != before {
-		return fmt.Errorf("%d writes without a quorum", after-before)
-	}
-	return s.w.Node("lb1").StartDaemon(ctx)
 }

@@ -1,6 +1,7 @@
 package test
 
 import (
+	"net/netip"
 	"os"
 	"testing"
 	"time"
@@ -67,3 +68,6 @@ func readLog(t *testing.T, n *sandbox.Node, h *checker.History) {
 		t.Errorf("%s in the log of %s:\n%s", sign, n.Name, n.LogTail(1<<20))
 	}
 }
+
+// second is the other address of a site that has two in DNS.
+var second = netip.MustParseAddr("203.0.113.11")

@@ -1,9 +1,10 @@
+//go:build full
+
 package test
 
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -12,9 +13,6 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/internal/view"
 )
-
-// second is the other address of a site that has two in DNS.
-var second = netip.MustParseAddr("203.0.113.11")
 
 // spread gives the cluster a second address, and has the balancers share the two.
 func (s *story) spread() {

@@ -30,9 +30,10 @@ type story struct {
 	w *sandbox.Cluster
 }
 
+// newStory makes a story whose daemons have the race detector.
 func newStory(t *testing.T, priorities []int, preempt bool) *story {
 	t.Helper()
-	return &story{T: t, w: newWorld(t, testutil.Buoy(t), priorities, preempt)}
+	return &story{T: t, w: newWorld(t, testutil.RaceBuoy(t), priorities, preempt)}
 }
 
 // newWorld makes a world with one node for each priority, all of them down.
@@ -41,9 +42,6 @@ func newWorld(t *testing.T, binary string, priorities []int, preempt bool) *sand
 	w, err := sandbox.New(t.Context(), sandbox.Options{
 		Binary: binary, Priorities: priorities, AssignLatency: assignLatency, Log: "level: debug, format: json",
 	})
-	if errors.Is(err, sandbox.ErrNoHAProxy) {
-		t.Skip(err)
-	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package command
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -18,7 +17,6 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/assignertest"
-	"github.com/buoy-lb/buoy/internal/program"
 )
 
 func TestMain(m *testing.M) {
@@ -115,24 +113,6 @@ func newProvider(t *testing.T, o Options) *Provider {
 	return p
 }
 
-// TestOldAssignIPWithoutHolder: keepalived's unchanged script works, and its claims are unverified.
-func TestOldAssignIPWithoutHolder(t *testing.T) {
-	dir := t.TempDir()
-	out := filepath.Join(dir, "argv")
-	p := newProvider(t, Options{Claim: []string{"/bin/sh", "-c", `echo "$@" >>` + out + `; echo Moving IP address: in-progress`, "assign-ip", "{ip}", "id={instance}"}})
-	c := assignertest.NewCaller(p, nil)
-	fence := func(context.Context, string) (func() error, func(error), error) { return yes, func(error) {}, nil }
-	for range 3 { // later checks do not claim again
-		o, err := c.Ensure(t.Context(), assigner.Request{IP: ip, Fence: fence, Epoch: 1})
-		if err != nil || !o.Unverified {
-			t.Errorf("Ensure = %+v, %v; want unverified", o, err)
-		}
-	}
-	if argv, _ := os.ReadFile(out); string(argv) != "203.0.113.10 id=lb1\n" {
-		t.Errorf("the script ran with %q; want once, with the placeholders filled in", argv)
-	}
-}
-
 func TestFailuresAreClassedAndLogged(t *testing.T) {
 	flood := `i=0; while [ $i -lt 2000 ]; do echo noise noise noise; i=$((i+1)); done; exit 3`
 	for name, c := range map[string]struct {
@@ -162,30 +142,6 @@ func TestFailuresAreClassedAndLogged(t *testing.T) {
 				t.Errorf("log: %s", log.String())
 			}
 		})
-	}
-}
-
-// TestWholeGroupIsKilled: a program ignores SIGTERM, and its child keeps the output open.
-func TestWholeGroupIsKilled(t *testing.T) {
-	dir := t.TempDir()
-	p := newProvider(t, Options{Claim: script(dir, `trap "" TERM; sleep 1000 & echo $! >child; echo $$ >pid; wait; wait`)})
-	ctx, deposed := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() {
-		_, err := p.Claim(ctx, ip, "", yes)
-		ended <- err
-	}()
-	pids := []string{waitFor(t, filepath.Join(dir, "pid")), waitFor(t, filepath.Join(dir, "child"))}
-	begun := time.Now()
-	deposed()
-	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Errorf("Claim: %v; want canceled", err)
-	}
-	if took := time.Since(begun); took > 5*program.Grace {
-		t.Errorf("it took %v to end the program", took)
-	}
-	for _, pid := range pids {
-		waitDead(t, pid)
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build full
+
 package dotest_test
 
 import (
@@ -21,10 +23,7 @@ func loadVendor(t *testing.T) *openapi3.T {
 	t.Helper()
 	file := os.Getenv("BUOY_DO_OPENAPI")
 	if file == "" {
-		file = "../../../shared/data/digitalocean-openapi-subset.json"
-		if _, err := os.Stat(file); err != nil {
-			t.Skipf("DigitalOcean's OpenAPI description is not there (%v); name it in BUOY_DO_OPENAPI to run this test", err)
-		}
+		t.Skip("needs DigitalOcean's OpenAPI description: name its file in BUOY_DO_OPENAPI, as docs/development.md says")
 	}
 	doc, err := openapi3.NewLoader().LoadFromFile(file)
 	if err != nil {

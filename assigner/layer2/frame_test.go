@@ -10,6 +10,9 @@ import (
 )
 
 var (
+	ip4 = netip.MustParseAddr("192.0.2.10")
+	ip6 = netip.MustParseAddr("2001:db8::10")
+
 	ourMAC   = net.HardwareAddr{0x02, 0x42, 0xc0, 0x00, 0x02, 0x0b}
 	otherMAC = net.HardwareAddr{0x02, 0x42, 0xc0, 0x00, 0x02, 0x0c}
 	local6   = netip.MustParseAddr("fe80::42:c0ff:fe00:20b")
@@ -118,4 +121,11 @@ func FuzzAnswer(f *testing.F) {
 			}
 		}
 	})
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

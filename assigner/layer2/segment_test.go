@@ -1,3 +1,5 @@
+//go:build full
+
 package layer2
 
 import (
@@ -35,11 +37,6 @@ const (
 
 // ifname is the interface of every host on the segment.
 const ifname = "eth1"
-
-var (
-	ip4 = netip.MustParseAddr("192.0.2.10")
-	ip6 = netip.MustParseAddr("2001:db8::10")
-)
 
 // patience bounds what should take milliseconds.
 const patience = 2 * time.Minute
@@ -412,13 +409,6 @@ func eventuallyWithin(t *testing.T, limit time.Duration, what string, holds func
 		}
 	}
 	return time.Since(begun)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func contains(l *testutil.Buffer, part string) bool { return strings.Contains(l.String(), part) }

@@ -7,6 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 func openDir(t *testing.T, path string) *Dir {
@@ -301,4 +305,40 @@ func TestDirIsPrivate(t *testing.T) {
 	if got := files(t, fresh); !strings.HasPrefix(got, ". drwx------") {
 		t.Errorf("a directory created by Open: %s", got)
 	}
+}
+
+// stateOn returns the state and the members that a node would read from d.
+func stateOn(d *Dir) (fsm.State, []raft.Server, error) {
+	machine := fsm.New()
+	conf := raft.DefaultConfig()
+	conf.LocalID, conf.LogLevel = raft.ServerID(d.ServerID()), "ERROR"
+	_, trans := raft.NewInmemTransport("")
+	members, err := raft.GetConfiguration(conf, machine, d.Logs, d.Stable, d.Snapshots, trans) // restores the snapshot
+	if err != nil {
+		return fsm.State{}, nil, err
+	}
+	var from uint64
+	if snapshots, err := d.Snapshots.List(); err != nil {
+		return fsm.State{}, nil, err
+	} else if len(snapshots) > 0 {
+		from = snapshots[0].Index
+	}
+	last, err := d.Logs.LastIndex()
+	for i := from + 1; i <= last && err == nil; i++ {
+		var l raft.Log
+		if err = d.Logs.GetLog(i, &l); err == nil && l.Type == raft.LogCommand {
+			machine.Apply(&l)
+		}
+	}
+	return machine.State(), members.Servers, err
+}
+
+// entry returns a log entry with the command c.
+func entry(t *testing.T, index, term uint64, c fsm.Command) *raft.Log {
+	t.Helper()
+	data, err := c.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: data}
 }

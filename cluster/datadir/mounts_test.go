@@ -1,3 +1,5 @@
+//go:build full
+
 package datadir
 
 import (
@@ -59,13 +61,6 @@ func mounted(t *testing.T, source, options string) string {
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	return dir
-}
-
-func command(t *testing.T, argv ...string) {
-	t.Helper()
-	if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v: %s", argv, err, out)
-	}
 }
 
 // eventually polls ok for up to a minute.

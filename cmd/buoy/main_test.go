@@ -33,9 +33,6 @@ func TestMain(m *testing.M) {
 // TestScripts runs commands as an operator would, with real daemons and a fake cloud.
 func TestScripts(t *testing.T) { runScripts(t, "testdata") }
 
-// TestE2EScripts does the same for commands that need several daemons and more time.
-func TestE2EScripts(t *testing.T) { runScripts(t, "testdata/e2e") }
-
 func runScripts(t *testing.T, dir string) {
 	t.Helper()
 	web, public := testutil.FreePort(t).Port(), testutil.FreePort(t).Port() // the same for all nodes, as on real machines

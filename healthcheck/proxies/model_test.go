@@ -25,8 +25,6 @@ import (
 // BUOY_SEED is the first seed.
 func TestModel(t *testing.T) { runWorlds(t, 16) }
 
-func TestSimModel(t *testing.T) { runWorlds(t, 500) }
-
 func runWorlds(t *testing.T, n uint64) {
 	first, err := strconv.ParseUint(cmp.Or(os.Getenv("BUOY_SEED"), "1"), 10, 64)
 	if err != nil {

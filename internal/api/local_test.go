@@ -174,20 +174,6 @@ func TestLocalWithoutDaemon(t *testing.T) {
 	}
 }
 
-// TestLocalHungDaemon: the kernel accepts the connection, and the daemon does not answer.
-func TestLocalHungDaemon(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "s")
-	l, err := net.Listen("unix", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, err = api.NewLocal(socket).Status(t.Context())
-	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "the buoy daemon at "+socket+" hangs") {
-		t.Errorf("got %v", err)
-	}
-}
-
 // sendRaw sends request to p, which may be incomplete, and returns the answer.
 func sendRaw(t *testing.T, p *pipes, request string) *bufio.Reader {
 	t.Helper()

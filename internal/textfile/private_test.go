@@ -97,19 +97,6 @@ func TestSystemdCredentials(t *testing.T) {
 	}
 }
 
-func TestFilesOfAnotherUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can give a file away")
-	}
-	p := Private{Name: "secret", Path: write(t, filepath.Join(t.TempDir(), "secret"), "hush\n", 0o600)}
-	if err := os.Chown(p.Path, 12345, -1); err != nil {
-		t.Fatal(err)
-	}
-	wantProblem(t, p, "belongs to uid 12345, expected uid 0 (ours) or root; chown 0 "+p.Path)
-	p.AnyOwner = true
-	wantProblem(t, p, "")
-}
-
 func TestCheckToken(t *testing.T) {
 	for token, problem := range map[string]string{
 		"dop_v1_0123":      "",

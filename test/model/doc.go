@@ -26,9 +26,9 @@
 // still, and the way to rest is followed. The starts are a cluster at rest, one in which
 // lb1 has just got a ticket, and one that has just been switched on.
 //
-//	go test -v -run Sim ./test/model                                            # 5 steps, 2 faults
-//	BUOY_MODEL_DEPTH=8 go test -v -run Sim ./test/model
-//	BUOY_MODEL_DEPTH=100 BUOY_MODEL_FAULTS=1 go test -v -run Sim ./test/model   # any length
+//	go test -tags full -v -run Sim ./test/model                                            # 5 steps, 2 faults
+//	BUOY_MODEL_DEPTH=8 go test -tags full -v -run Sim ./test/model
+//	BUOY_MODEL_DEPTH=100 BUOY_MODEL_FAULTS=1 go test -tags full -v -run Sim ./test/model   # any length
 //
 // TestSimRules logs how many states each cluster has.
 //

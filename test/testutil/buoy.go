@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -18,22 +21,47 @@ const Version = "0.1.0"
 // noExitPause keeps a program with the race detector from sleeping for a second when it exits.
 const noExitPause = "atexit_sleep_ms=0"
 
-// Buoy returns the path of buoy, built with the race detector.
+// Buoy returns the path of buoy, built with the same flags as the running test. So go build finds all packages in its
+// cache, and only has to link them.
 func Buoy(t testing.TB) string {
 	t.Helper()
-	return built(t, race)
+	return built(t, likeTest)
+}
+
+// RaceBuoy returns the path of buoy, built with the race detector.
+func RaceBuoy(t testing.TB) string {
+	t.Helper()
+	return built(t, withRace)
 }
 
 // ReleaseBuoy returns the path of buoy, built as `make build` builds it.
 func ReleaseBuoy(t testing.TB) string {
 	t.Helper()
-	return built(t, release)
+	return built(t, likeRelease)
 }
 
+// buildFlags are the settings for which Go compiles each package anew.
+type buildFlags struct{ race, trimpath, cgo bool }
+
 var (
-	race    = sync.OnceValues(func() (string, error) { return build("race", "1", "-race") })
-	release = sync.OnceValues(func() (string, error) { return build("release", "0", "-trimpath") })
+	likeTest    = sync.OnceValues(func() (string, error) { return build(flagsOfTest()) })
+	withRace    = sync.OnceValues(func() (string, error) { return build(buildFlags{race: true, trimpath: true, cgo: true}) })
+	likeRelease = sync.OnceValues(func() (string, error) { return build(buildFlags{trimpath: true}) })
 )
+
+func flagsOfTest() buildFlags {
+	settings := map[string]string{}
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, s := range info.Settings {
+			settings[s.Key] = s.Value
+		}
+	}
+	return buildFlags{
+		race:     settings["-race"] == "true",
+		trimpath: settings["-trimpath"] == "true",
+		cgo:      settings["CGO_ENABLED"] == "1",
+	}
+}
 
 func built(t testing.TB, program func() (string, error)) string {
 	t.Helper()
@@ -44,14 +72,27 @@ func built(t testing.TB, program func() (string, error)) string {
 	return path
 }
 
-// build compiles cmd/buoy into bin/test. All packages share that file: go build links it anew only
-// if the source has changed.
-func build(folder, cgo string, flags ...string) (string, error) {
+// build compiles cmd/buoy into a folder of bin/test. All packages share that file: go build links it anew only if the
+// source has changed.
+func build(flags buildFlags) (string, error) {
 	root, err := moduleRoot()
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(root, "bin", "test", folder)
+	if err := statSources(root); err != nil {
+		return "", err
+	}
+	args, cgo := []string{"build"}, "0"
+	if flags.race {
+		args = append(args, "-race")
+	}
+	if flags.trimpath {
+		args = append(args, "-trimpath")
+	}
+	if flags.cgo {
+		cgo = "1"
+	}
+	dir := filepath.Join(root, "bin", "test", strings.Join(args, "")+"-cgo"+cgo)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
@@ -64,13 +105,25 @@ func build(folder, cgo string, flags ...string) (string, error) {
 		return "", fmt.Errorf("wait for another build of buoy: %w", err)
 	}
 	path := filepath.Join(dir, "buoy")
-	args := append([]string{"build", "-o", path, "-ldflags", "-s -w -X main.version=" + Version}, flags...)
-	cmd := exec.CommandContext(context.Background(), "go", append(args, "./cmd/buoy")...) // for all tests of the package
+	args = append(args, "-buildvcs=false", "-o", path, "-ldflags", "-s -w -X main.version="+Version, "./cmd/buoy")
+	cmd := exec.CommandContext(context.Background(), "go", args...) // for all tests of the package
 	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED="+cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build buoy: %w\n%s", err, out)
 	}
 	return path, os.Setenv("GORACE", noExitPause+" "+os.Getenv("GORACE"))
+}
+
+// statSources looks at each folder of buoy's source. go test repeats a cached result until a file or folder that the test
+// has looked at changes, and it cannot see what go build reads.
+func statSources(root string) error {
+	for _, folder := range []string{"assigner", "cluster", "cmd", "fsm", "healthcheck", "internal"} {
+		err := filepath.WalkDir(filepath.Join(root, folder), func(_ string, _ fs.DirEntry, err error) error { return err })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // moduleRoot returns the folder of go.mod: a test runs in that of its package.

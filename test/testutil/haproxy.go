@@ -22,6 +22,19 @@ type HAProxy struct {
 	Stop   func() // kills it, and waits for its end
 }
 
+// HAProxyPath returns the path of the program haproxy, also from the folders that are only in root's PATH. Without HAProxy the
+// test fails: a skipped test would look as if it had passed.
+func HAProxyPath(t testing.TB) string {
+	t.Helper()
+	for _, name := range []string{"haproxy", "/usr/sbin/haproxy", "/usr/local/sbin/haproxy"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	t.Fatal("this test needs HAProxy; install it with: apt install haproxy")
+	return ""
+}
+
 // StartHAProxy starts HAProxy with a stats socket of this level and the sections in config, and waits until it serves. It
 // runs until the test ends.
 func StartHAProxy(t testing.TB, level, config string) HAProxy {
@@ -35,10 +48,10 @@ func StartHAProxy(t testing.TB, level, config string) HAProxy {
 	if err := os.WriteFile(file, []byte("global\n stats socket "+socket+" level "+level+"\n"+config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "haproxy", "-db", "-f", file)
+	cmd := exec.CommandContext(t.Context(), HAProxyPath(t), "-db", "-f", file)
 	cmd.Stderr = t.Output()
 	if err := cmd.Start(); err != nil {
-		t.Skip("needs haproxy (apt install haproxy):", err)
+		t.Fatal(err)
 	}
 	stop := sync.OnceFunc(func() {
 		_ = cmd.Process.Kill()

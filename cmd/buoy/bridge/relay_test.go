@@ -18,6 +18,8 @@ import (
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
+const patience = 30 * time.Second // only ends a test that hangs
+
 // relayed is a relay on loopback, whose targets are at the same port of 127.0.0.2 and 127.0.0.3.
 type relayed struct {
 	*relay
@@ -201,29 +203,6 @@ func TestRelayTriesTheNextTargetWhileOneIsSilent(t *testing.T) {
 		if time.Now().After(end) {
 			t.Fatal("the silent target is still the first choice")
 		}
-	}
-}
-
-// TestRelayKeepsATargetAfterATimeout: one connection without an answer does not take the port from the next client.
-func TestRelayKeepsATargetAfterATimeout(t *testing.T) {
-	r := newRelayed(t)
-	r.targets.set([]peer{{name: "lb2", address: r.target(2).Addr(), healthy: true}})
-	busy := r.silence(2)
-	if got, err := r.answer(); !errors.Is(err, syscall.ECONNRESET) {
-		t.Errorf("while lb2 is silent: %q, %v; want a reset", got, err)
-	}
-	go func() {
-		for {
-			c, err := busy.Accept()
-			if err != nil {
-				return
-			}
-			c.Write([]byte("lb2"))
-			c.(*net.TCPConn).CloseWrite()
-		}
-	}()
-	if got, err := r.answer(); err != nil || got != "lb2" {
-		t.Errorf("afterwards: %q, %v; want lb2's answer", got, err)
 	}
 }
 

@@ -1,18 +1,14 @@
+//go:build full
+
 package bridge
 
 import (
 	"bufio"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"io"
-	"math/big"
 	"net"
 	"net/http"
 	"net/netip"
@@ -39,8 +35,7 @@ const (
 	lb1, lb2                   = "10.114.0.2", "10.114.0.3"
 	metadata                   = "127.0.0.1:8169"
 
-	patience = 30 * time.Second // only ends a test that hangs
-	nobody   = 65534
+	nobody = 65534
 )
 
 // site is a client and two balancers, of which lb1 gets the client's packets and has the bridge.
@@ -89,9 +84,6 @@ func newNetwork(t *testing.T) *site {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: it makes network namespaces and loads a program into the kernel")
-	}
-	if _, err := exec.LookPath("haproxy"); err != nil {
-		t.Skip(err)
 	}
 	const netAdmin, bpf = 12, 39
 	s := &site{t: t, dir: t.TempDir(), haproxy: map[string]*balancer{}, capabilities: []uintptr{netAdmin, bpf}, release: make(chan struct{}), timeout: patience, ports: "80, 443"}
@@ -164,7 +156,7 @@ func (s *site) startHAProxy(name, line string, args ...string) {
 	}
 	file := filepath.Join(s.dir, name+".cfg")
 	s.must(os.WriteFile(file, fmt.Appendf(nil, haproxyConfig, s.dir, name, line), 0o644))
-	b := &balancer{process: exec.Command("haproxy", append(args, "-f", file)...)}
+	b := &balancer{process: exec.Command(testutil.HAProxyPath(s.t), append(args, "-f", file)...)}
 	if s.group != "" {
 		b.process = exec.Command("sh", append([]string{"-c", `echo $$ >"$0/cgroup.procs"; exec haproxy "$@"`, s.group}, b.process.Args[1:]...)...)
 	}
@@ -362,24 +354,4 @@ func (s *site) waitAnswer(url, want string) {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-}
-
-// writeCertificate writes a certificate and its key for HAProxy.
-func writeCertificate(path string) error {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return err
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"www.example.com"}}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		return err
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return err
-	}
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...)
-	return os.WriteFile(path, text, 0o600)
 }

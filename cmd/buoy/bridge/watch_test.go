@@ -2,7 +2,6 @@ package bridge
 
 import (
 	"errors"
-	"io"
 	"net"
 	"testing"
 	"time"
@@ -55,15 +54,6 @@ func waitInfo(t *testing.T, what string, c *net.TCPConn, done func(*unix.TCPInfo
 		if info == nil || time.Now().After(end) {
 			t.Fatal("waited for: ", what)
 		}
-	}
-}
-
-// TestSlowClientsAreServed: one that reads nothing for many times the timeout still gets all data.
-func TestSlowClientsAreServed(t *testing.T) {
-	client, relays, _ := blocked(t)
-	waitInfo(t, "several probes of the kernel", relays, func(i *unix.TCPInfo) bool { return i.Backoff >= 4 })
-	if n, err := io.Copy(io.Discard, client); n != manyBytes || err != nil {
-		t.Errorf("%d bytes, %v; want %d", n, err, manyBytes)
 	}
 }
 

@@ -100,9 +100,6 @@ func TestProcessEnds(t *testing.T) {
 
 // Two clusters at the same time: only the own nodes serve each address, and Close removes everything.
 func TestClusterServesThroughTheHolder(t *testing.T) {
-	if FindHAProxy() == "" {
-		t.Skip(ErrNoHAProxy)
-	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	for range 2 {

@@ -1,0 +1,182 @@
+//go:build full
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// A change of the members must survive the death of any participant at any moment. Only what is on disk survives, so
+// the tests kill a node right after its n-th write, for all n.
+
+// neverKilled is more than the writes of any test.
+const neverKilled = 1 << 40
+
+// memberChange is a request of an operator, who repeats it until it has succeeded.
+type memberChange struct {
+	name    string
+	prepare func(w *world)
+	at      string // the node that is asked
+	request func(n *Node) error
+	victims []string
+	want    []string
+}
+
+var memberChanges = []memberChange{
+	{
+		"init", func(w *world) { w.add("lb1", 150, nil) }, "lb1",
+		func(n *Node) error { return n.Members.Init(operatorContext()) },
+		[]string{"lb1"},
+		[]string{"lb1"},
+	},
+	{
+		"join", func(w *world) { formThree(w); w.add("lb4", 20, nil) }, "lb4",
+		func(n *Node) error { return n.Members.Join(operatorContext(), "10.0.0.2:7400", false, ignoreProgress) },
+		[]string{"lb4", "lb1"},
+		[]string{"lb1", "lb2", "lb3", "lb4"},
+	},
+	{
+		"leave of the holder", formThree, "lb1",
+		func(n *Node) error { return n.Members.Leave(operatorContext(), ignoreProgress) },
+		[]string{"lb1", "lb2"},
+		[]string{"lb2", "lb3"},
+	},
+	{
+		"leave of another", formThree, "lb3",
+		func(n *Node) error { return n.Members.Leave(operatorContext(), ignoreProgress) },
+		[]string{"lb3", "lb1"},
+		[]string{"lb1", "lb2"},
+	},
+	{
+		"remove", func(w *world) { formThree(w); w.nodes["lb3"].kill(); w.put("lb3", nil) }, "lb1",
+		func(n *Node) error {
+			for _, s := range n.Members.Servers() {
+				if n.Members.NameOf(string(s.ID)) == "lb3" {
+					return n.Members.Remove(operatorContext(), fsm.Request{Member: string(s.ID)})
+				}
+			}
+			return nil
+		},
+		[]string{"lb1", "lb2"},
+		[]string{"lb1", "lb2"},
+	},
+	{
+		"replace", func(w *world) { formThree(w); w.nodes["lb3"].kill(); w.nodes["lb3"].wipe() }, "lb3",
+		func(n *Node) error { return n.Members.Join(operatorContext(), "10.0.0.1:7400", true, ignoreProgress) },
+		[]string{"lb3", "lb1"},
+		[]string{"lb1", "lb2", "lb3"},
+	},
+	{
+		"a new address", func(w *world) {
+			formThree(w)
+			lb3 := w.nodes["lb3"]
+			lb3.quit()
+			lb3.setAddress("10.0.9.9:7400")
+			lb3.boot()
+		}, "lb3",
+		func(n *Node) error {
+			return n.Members.Until(operatorContext(), "the new address", func() bool { return n.Members.AddressOf(n.cfg.Member.ID) == "10.0.9.9:7400" })
+		},
+		[]string{"lb3", "lb1"},
+		[]string{"lb1", "lb2", "lb3"},
+	},
+	{
+		"forming by configuration", func(w *world) {
+			for i, name := range []string{"lb1", "lb2", "lb3"} {
+				w.add(name, 150-50*i, founding)
+			}
+		}, "lb1",
+		func(n *Node) error {
+			return n.Members.Until(operatorContext(), "a cluster", func() bool { return len(n.Members.Servers()) == 3 })
+		},
+		[]string{"lb1", "lb2"},
+		[]string{"lb1", "lb2", "lb3"},
+	},
+}
+
+// operatorContext ends when an operator would give up.
+func operatorContext() context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
+	context.AfterFunc(ctx, cancel)
+	return ctx
+}
+
+func formThree(w *world) { w.three(nil) }
+
+func TestSimKillsDuringChangesOfMembers(t *testing.T) {
+	for _, m := range memberChanges {
+		for _, victim := range m.victims {
+			t.Run(m.name+"/"+victim+" dies", func(t *testing.T) {
+				died := 0
+				for n := 1; ; n++ {
+					killed := false
+					if !t.Run(fmt.Sprint("after write ", n), func(t *testing.T) {
+						bubble(t, func(t *testing.T, w *world) { killed = m.survivesKill(w, victim, n) })
+					}) {
+						return
+					}
+					if !killed {
+						break
+					}
+					died++
+				}
+				if died == 0 {
+					t.Errorf("%s writes nothing: no moment was tried", victim)
+				}
+			})
+		}
+	}
+}
+
+// survivesKill carries out m while victim dies after its n-th write. It returns false if there are fewer writes.
+func (m memberChange) survivesKill(w *world, victim string, n int) (died bool) {
+	m.prepare(w)
+	k := &pendingKill{killed: make(chan struct{}), mayEnd: make(chan struct{})}
+	k.writes.Store(int64(n))
+	node := w.nodes[victim]
+	node.pendingKill.Store(k)
+	ordered := func() error { return m.carryOut(w, node, k) }
+	for end := time.Now().Add(5 * time.Minute); ; {
+		err := ordered()
+		node.pendingKill.Store(nil)                   // later writes do not count
+		if k.writes.Add(neverKilled) <= neverKilled { // the last write has begun
+			<-k.killed
+			died = true
+			w.restart(node, k)
+		}
+		ordered = func() error { return m.request(w.nodes[m.at].Node) }
+		time.Sleep(time.Second)
+		w.restartRemoved()
+		if err == nil || w.hasMembers(m.want) {
+			break
+		}
+		if time.Now().After(end) {
+			w.t.Fatalf("does not come to its end: %v", err)
+		}
+	}
+	w.awaitCluster(m.want)
+	return died
+}
+
+// carryOut makes the request, and restarts the victim when it dies. If the victim was asked, there is no answer.
+func (m memberChange) carryOut(w *world, victim *testNode, k *pendingKill) error {
+	at, done := w.nodes[m.at], make(chan error, 1)
+	node := at.Node
+	go func() { done <- m.request(node) }()
+	select {
+	case err := <-done:
+		return err
+	case <-k.killed:
+		w.restart(victim, k)
+	}
+	if victim == at {
+		return errors.New("killed")
+	}
+	return <-done
+}

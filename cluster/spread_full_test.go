@@ -1,0 +1,41 @@
+//go:build full
+
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// HAProxy fails on each balancer in turn, one machine is lost, and all return.
+func TestSpreadAddresses(t *testing.T) {
+	spread(t, func(t *testing.T, w *world) {
+		w.awaitHolders("lb1", "lb2")
+		for _, c := range []struct{ sick, first, second string }{{"lb1", "lb3", "lb2"}, {"lb2", "lb1", "lb3"}, {"lb3", "lb1", "lb2"}} {
+			w.nodes[c.sick].fault()
+			w.awaitHolders(c.first, c.second)
+			w.nodes[c.sick].heal()
+			w.awaitHolders("lb1", "lb2")
+		}
+		w.isolate("lb1", true)
+		w.awaitHolders("lb3", "lb2")
+		w.nodes["lb2"].fault()
+		w.awaitHolders("lb3", "lb3") // no other member is left
+		w.nodes["lb2"].heal()
+		w.isolate("lb1", false)
+		time.Sleep(fsm.FaultWindow) // two have failed twice
+		// Each takes one address from lb3, as soon as it may.
+		w.until(func() bool {
+			first, second := w.cloud.holderOf(testIP), w.cloud.holderOf(testIP2)
+			return first == "lb1" && second == "lb2" || first == "lb2" && second == "lb1"
+		})
+		writes := len(w.cloud.writes())
+		time.Sleep(time.Minute)
+		if more := len(w.cloud.writes()) - writes; more > 0 {
+			t.Errorf("%d writes at rest", more)
+		}
+		w.cloud.checkWrites(t)
+	})
+}

@@ -1,0 +1,27 @@
+//go:build full
+
+package fsm
+
+import (
+	"cmp"
+	"flag"
+	"os"
+	"testing"
+)
+
+func init() { randomChecks = "3000" }
+
+// TestSimPlace repeats these tests until rare combinations have occurred.
+func TestSimPlace(t *testing.T) {
+	for name, value := range map[string]string{"rapid.checks": "50000", "rapid.seed": cmp.Or(os.Getenv("BUOY_SEED"), "1")} {
+		f := flag.Lookup(name)
+		before := f.Value.String()
+		if err := f.Value.Set(value); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = f.Value.Set(before) })
+	}
+	t.Run("Properties", TestPlaceProperties)
+	t.Run("IsStableUntilNext", TestPlaceIsStableUntilNext)
+	t.Run("MovesEnd", TestMovesEnd)
+}

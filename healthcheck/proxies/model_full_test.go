@@ -1,0 +1,9 @@
+//go:build full
+
+package proxies
+
+import (
+	"testing"
+)
+
+func TestSimModel(t *testing.T) { runWorlds(t, 500) }

@@ -1,0 +1,74 @@
+//go:build full
+
+package healthcheck
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+)
+
+// TestSocketIsLost: HAProxy serves on, so this is a warning. Its end is noticed at once, also after a reload and by a
+// check that has never had an answer.
+func TestSocketIsLost(t *testing.T) {
+	t.Parallel()
+	for name, lose := range lost {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := startHAProxy(t, "", "-W")
+			h.monitor = ""
+			o := h.observe()
+			o.undisturbed(func() { lose(h) })
+			o.warns()
+
+			worker := o.status().Process
+			o.undisturbed(func() {
+				h.reloadMaster(worker)
+				h.eventually("the new worker is watched", func() bool { return o.status().Process != worker })
+			})
+			restarted := h.observe()
+			restarted.warns()
+			if a, b := o.status().Process, restarted.status().Process; a != b {
+				t.Errorf("the checks watch the processes %d and %d", a, b)
+			}
+
+			worker = o.status().Process
+			h.signal(worker, syscall.SIGSTOP)
+			o.becomes("fault", fault)
+			h.signal(worker, syscall.SIGCONT)
+			o.becomes("ok", ok)
+			restarted.becomes("ok", ok)
+
+			h.signal(worker, syscall.SIGKILL)
+			o.dies()
+			restarted.dies()
+			h.run("-W")
+			o.becomes("ok after a restart", ok)
+		})
+	}
+}
+
+// TestSocketIsNoLongerConfigured: after the reload, another process serves, and the old file refuses connections.
+func TestSocketIsNoLongerConfigured(t *testing.T) {
+	t.Parallel()
+	h := startHAProxy(t, "", "-db")
+	h.monitor = ""
+	o := h.observe()
+	old := o.status().Process
+	o.undisturbed(func() {
+		h.edit("stats socket", "#")
+		h.run("-db", "-sf", fmt.Sprint(old))
+		h.eventually("the new process is watched", func() bool { return o.status().Process != old })
+	})
+	h.hold(1, "tcp", h.www, "GET /hold HTTP/1.1\r\nHost: x\r\n\r\n")
+	after := checkMonitor(t.Context(), "http://"+h.www+"/buoy-health", RequestOptions{})
+	if after.answer != answered {
+		t.Fatal(after)
+	}
+	worker := o.status().Process
+	h.signal(worker, syscall.SIGUSR1)
+	o.failsBy(causeGone)
+	if err := syscall.Kill(worker, 0); err != nil {
+		t.Errorf("the process was to serve its last client, not to end: %v", err)
+	}
+}

@@ -1,0 +1,102 @@
+//go:build full
+
+package program
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// TestRunKillsTheWholeGroup: a script and its child both ignore SIGTERM, and both are killed.
+func TestRunKillsTheWholeGroup(t *testing.T) {
+	pids := filepath.Join(t.TempDir(), "pids")
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() {
+		_, err := Run(ctx, sh(`trap "" TERM; (trap "" TERM; echo up >&2; while :; do sleep 1; done) & echo $! $$ >"$1.new"; mv "$1.new" "$1"; wait`, pids), nil)
+		done <- err
+	}()
+	family := strings.Fields(written(t, pids))
+	cancel()
+	if err := <-done; err == nil {
+		t.Error("no error for a program that was stopped")
+	}
+	for _, text := range family {
+		pid, err := strconv.Atoi(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		gone(t, pid)
+	}
+}
+
+// TestRunGivesUpAStuckProgram: Run does not wait for a process that hangs in the kernel.
+func TestRunGivesUpAStuckProgram(t *testing.T) {
+	killSignal = syscall.SIGCONT
+	defer func() { killSignal = syscall.SIGKILL }()
+	ctx, cancel := context.WithCancel(t.Context())
+	pids := filepath.Join(t.TempDir(), "pids")
+	done := make(chan error, 1)
+	go func() {
+		_, err := Run(ctx, sh(`trap "" TERM; echo $$ >"$1.new"; mv "$1.new" "$1"; while :; do sleep 0.1; done`, pids), nil)
+		done <- err
+	}()
+	pid, err := strconv.Atoi(strings.TrimSpace(written(t, pids)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cancel()
+	if err := <-done; !errors.Is(err, errStuck) {
+		t.Errorf("got %v", err)
+	}
+	(&Process{PID: pid}).Signal(syscall.SIGKILL)
+	gone(t, pid)
+}
+
+// TestRunKillsBackgroundProcesses: Run neither waits for a child that outlives its program, nor leaves it running.
+func TestRunKillsBackgroundProcesses(t *testing.T) {
+	start := time.Now()
+	out, err := Run(t.Context(), sh("sleep 300 & echo $!"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pid, err := strconv.Atoi(strings.TrimSpace(out.Stdout))
+	if err != nil {
+		t.Fatal(err)
+	}
+	gone(t, pid)
+	if took := time.Since(start); took > 60*time.Second {
+		t.Errorf("took %v", took)
+	}
+}
+
+// written waits until path exists and returns its content.
+func written(t *testing.T, path string) string {
+	t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+		if data, err := os.ReadFile(path); err == nil {
+			return string(data)
+		}
+	}
+	t.Fatalf("%s does not appear", path)
+	return ""
+}
+
+// gone waits until pid has ended. Init may reap it a moment later.
+func gone(t *testing.T, pid int) {
+	t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+		stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+		if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) || strings.Contains(string(stat), ") Z ") {
+			return
+		}
+	}
+	t.Errorf("process %d lives", pid)
+}
