@@ -16,6 +16,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/notify"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // hooks.yaml, with the programs that it names, through two states and the end.
@@ -138,6 +139,7 @@ func TestHooksGuide(t *testing.T) {
 // environment are the names of the variables that a hook gets.
 func environment(t *testing.T) []string {
 	t.Helper()
+	testutil.UnsetBuoyVariables(t)
 	var log bytes.Buffer
 	hooks, err := notify.NewHooks(notify.Programs{
 		OnStop: []string{lookPath(t, "sh"), "-c", "env | grep -o '^BUOY_[A-Z]*' | sort"}, Timeout: 10e9,

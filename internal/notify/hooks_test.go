@@ -133,6 +133,7 @@ func TestNoHookForARestart(t *testing.T) {
 // TestHooksAreCalledAsKeepalivedCallsThem: keepalived calls its specific scripts without arguments of its own,
 // and the generic one with four, after those of the configuration.
 func TestHooksAreCalledAsKeepalivedCallsThem(t *testing.T) {
+	testutil.UnsetBuoyVariables(t)
 	s := newScripts(t)
 	record := s.script("record", `{ printf '%s' "${0##*/}"; printf '|%s' "$@"; echo; } >>"$dir/calls"
 { env | grep ^BUOY_ | sort | tr '\n' ';'; echo; } >>"$dir/env"`)
