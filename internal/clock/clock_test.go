@@ -23,3 +23,15 @@ func TestSleep(t *testing.T) {
 		}
 	})
 }
+
+func TestUntilNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // begins at midnight
+		if got := UntilNext(time.Second); got != time.Second {
+			t.Errorf("at a full second: %v, want the next one", got)
+		}
+		time.Sleep(1300 * time.Millisecond)
+		if got := UntilNext(time.Second); got != 700*time.Millisecond {
+			t.Errorf("after 1.3 s: %v, want 700ms", got)
+		}
+	})
+}

@@ -258,7 +258,7 @@ func (b *Bridge) follow(ctx context.Context) error {
 				return ip.Holder == s.Self || ip.Holder == ""
 			}))
 		}
-		if clock.Sleep(ctx, statusInterval) != nil {
+		if clock.Sleep(ctx, clock.UntilNext(statusInterval)) != nil {
 			return nil
 		}
 	}

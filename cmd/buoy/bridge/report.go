@@ -46,7 +46,7 @@ func (b *Bridge) report(ctx context.Context) error {
 func (b *Bridge) sendStates(ctx context.Context, states chan<- fsm.Bridge) {
 	var proven time.Time // since when the bridge was on when it last served a client
 	for {
-		s, serving, pause := b.Status(), false, reportInterval
+		s, serving, pause := b.Status(), false, clock.UntilNext(reportInterval)
 		switch s.Mode {
 		case On:
 			if serving = proven.Equal(s.Since) || b.serves(ctx); serving {

@@ -170,7 +170,7 @@ func (t *targets) ready() bool {
 func (t *targets) run(ctx context.Context) error {
 	for {
 		t.testDue(ctx, time.Now())
-		if clock.Sleep(ctx, proofRetry) != nil {
+		if clock.Sleep(ctx, clock.UntilNext(proofRetry)) != nil {
 			return nil
 		}
 	}
