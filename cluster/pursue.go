@@ -70,7 +70,7 @@ func (l *loop) mayWrite(p fsm.Placement, state fsm.State, leaders []fsm.Candidat
 	self := l.cfg.Member.ID
 	holder, _ := state.HolderOf(p.IP)
 	known := state.ClusterID != "" && (holder != "" || l.lead.addresses[p.IP].known)
-	able := l.self.canWrite() || len(leaders) > 0 && leaders[0].Member.ID == self
+	able := l.reachesCloud() || len(leaders) > 0 && leaders[0].Member.ID == self
 	return l.cfg.Claimer != nil && !p.Leave && known && able && (!l.cfg.Local || p.Member == self)
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/fsm"
 )
 
@@ -204,12 +205,16 @@ type Policy struct {
 	RestartGrace time.Duration
 	MoveAfter    time.Duration
 	Ports        []uint16 // that clients use
+	Outside      outside.Settings
 }
 
 // SetPolicy changes this node's policy soon, between two steps of the loop.
 func (n *Node) SetPolicy(p Policy) {
 	n.post(func(l *loop) {
 		l.ports.Store(&p.Ports)
+		if l.watcher != nil {
+			l.watcher.SetSettings(p.Outside)
+		}
 		r, changed := l.self.setPolicy(p)
 		if !changed {
 			return

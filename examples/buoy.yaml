@@ -43,6 +43,7 @@ preempt_delay: 0s                   # 0..1000s; how long to be eligible before t
 restart_grace: 10s                  # 0s..1m
 ports: []                           # where clients reach HAProxy, such as [80, 443]; default: that
                                     # of the monitor URL
+outside: true                       # false: do not watch whether clients reach the balancers
 bridge:                             # for `buoy bridge`: docs/bridge.md
   move_after: 5s                    # 0s..5m; the address stays that long while the bridge serves its clients
   client_address: kept              # lost: relay also to a HAProxy without the line for the PROXY

@@ -40,7 +40,7 @@ func (m scrapee) View() view.Status {
 		Self: m.name, Raft: view.Raft{Leader: "lb1"},
 		Members: []view.Member{
 			{ID: "lb1", State: view.StateMaster, Checks: []view.Check{{Name: "haproxy", Missing: []string{"api"}}}},
-			{ID: "lb2", State: view.StateBackup, Checks: []view.Check{{Name: "haproxy", Missing: []string{"api"}}}},
+			{ID: "lb2", State: view.StateBackup, PubliclyReachable: new(true), Checks: []view.Check{{Name: "haproxy", Missing: []string{"api"}}}},
 		},
 		Addresses: []view.Address{{IP: netip.MustParseAddr("203.0.113.10"), Holder: "lb1", State: view.AddressClaimed, VerifiedAt: &now}},
 	}

@@ -39,6 +39,8 @@ const (
 	// EventUnserved: clients of the address Subject get errors, because no server works behind its holder, or behind a
 	// backend that they use.
 	EventUnserved EventKind = "unserved"
+	// EventClientsCutOff: the clients of the address Subject do not reach its holder.
+	EventClientsCutOff EventKind = "clients_cut_off"
 	// EventUnreachable: the member Subject does not answer.
 	EventUnreachable EventKind = "unreachable"
 	// EventBridged: the balancer of the member Subject is down, and others serve its clients through the bridge.

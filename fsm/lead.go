@@ -43,7 +43,7 @@ func Overruled(v View, a Address) string {
 		return ""
 	}
 	for _, c := range p.targets(a) {
-		if !a.lastResort(c) && p.outranks(c, holder) {
+		if !a.lastResort(c) && !p.mayNotBeReached(a, c) && p.outranks(c, holder) {
 			return c.Member.ID
 		}
 	}
@@ -55,10 +55,11 @@ func Overruled(v View, a Address) string {
 func Choose(v View, a Address, want string) (id string, why Reason) {
 	p := newPlacer(v, time.Time{})
 	if want == "" {
-		if targets := p.targets(a); len(targets) > 0 {
-			return targets[0].Member.ID, Reason{Code: ReasonRequested, Member: targets[0].label()}
+		targets := p.targets(a)
+		if len(targets) == 0 {
+			return "", Reason{Code: ReasonNoOther}
 		}
-		return "", Reason{Code: ReasonNoOther}
+		want = targets[0].Member.ID
 	}
 	c, known := p.member(want)
 	ok, why := Eligible(c)
@@ -71,6 +72,9 @@ func Choose(v View, a Address, want string) (id string, why Reason) {
 		return "", why
 	case p.full(a, c):
 		return "", Reason{Code: ReasonFull, Member: c.label()}
+	}
+	if why, refused := p.refuseUnreachable(a, c); refused {
+		return "", why
 	}
 	return want, Reason{Code: ReasonRequested, Member: c.label()}
 }

@@ -28,6 +28,7 @@ var Moves = map[Code]bool{
 	ReasonClaimFault: true,
 	ReasonDegraded:   true,
 	ReasonRefused:    true,
+	ReasonCutOff:     true,
 	ReasonStopping:   false,
 	ReasonDrained:    false,
 	ReasonRequested:  false,

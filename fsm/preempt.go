@@ -56,6 +56,8 @@ func (p *placer) preemption(a Address, holder, c Candidate, better bool) (due ti
 	switch {
 	case slices.Contains(a.Refused, c.Member.ID):
 		why.Code, why.IP = ReasonRefused, a.IP
+	case p.mayNotBeReached(a, c):
+		why.Code = ReasonMayNotBeReached
 	case c.Damped() && (!better || len(a.Flaps) >= maxFlaps):
 		why.Code, why.Flaps = ReasonDamped, c.Faults
 	case c.Report.noServer() && !better:

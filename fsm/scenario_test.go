@@ -46,7 +46,7 @@ func runScenario(t *testing.T, file string, shown map[Code]bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &scenario{members: map[string]*Candidate{}, wasEligible: map[string]bool{}, shown: shown}
+	s := &scenario{members: map[string]*Candidate{}, wasEligible: map[string]bool{}, shown: shown, outside: map[string]*Outside{}}
 	var out strings.Builder
 	for block := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 		input, _, _ := strings.Cut(block, "\n----")
@@ -88,6 +88,7 @@ type scenario struct {
 	v           View
 	shown       map[Code]bool
 	failedTrial FailedTrial
+	outside     map[string]*Outside // by member
 }
 
 func (s *scenario) time(after time.Duration) time.Time { return start.Add(s.now + after) }
@@ -96,11 +97,20 @@ func (s *scenario) view() View {
 	v := s.v
 	v.FailedTrial = s.failedTrial.Current(s.time(0))
 	for _, c := range s.members {
+		if c.Report != nil {
+			c.Report.Outside = s.outside[c.Member.ID]
+		}
 		v.Members = append(v.Members, withDemand(*c, v.Demand))
 		_, why := Eligible(*c)
 		s.shown[why.Code] = true
 	}
-	return v
+	return JudgeReach(v, s.time(0))
+}
+
+// judged returns the address ip with its Reach.
+func (s *scenario) judged(ip netip.Addr) Address {
+	all := s.view().Addresses
+	return all[slices.IndexFunc(all, func(a Address) bool { return a.IP == ip })]
 }
 
 func (s *scenario) place() string {
@@ -141,6 +151,8 @@ func (s *scenario) place() string {
 //	pin lb1 [ip=A]  /  refused lb1 [ip=A]  /  away [ip=A]  /  back [ip=A]  /  pause  /  resume
 //	transfer [lb1]
 //	next [open=lb2] [at=lb1]       the step for the first address, with an open order, and once the cloud has shown it there
+//
+// outsideCommand has the commands about the way of clients.
 func (s *scenario) runCommand(words []string) (answer string, err error) {
 	if words[0] == "at" {
 		if s.now, err = time.ParseDuration(words[1]); err != nil {
@@ -232,7 +244,7 @@ func (s *scenario) command(words, args []string, options map[string]string) (ans
 	case "demand", "trial", "record", "excuse", "status":
 		return s.backendCommand(words, options)
 	case "transfer":
-		id, why := Choose(s.view(), *a, args[0])
+		id, why := Choose(s.view(), s.judged(a.IP), args[0])
 		s.shown[why.Code] = true
 		return fmt.Sprintf("transfer to %q (%s)\n", id, why), nil
 	case "next":
@@ -240,7 +252,7 @@ func (s *scenario) command(words, args []string, options map[string]string) (ans
 		target := Place(s.view(), s.time(0))[0].Member
 		return fmt.Sprintf("%s: %s\n", target, steps[Next(target, options["open"], asked, at)]), nil
 	default:
-		err = fmt.Errorf("unknown command")
+		return s.outsideCommand(words[0], args, options)
 	}
 	return "", err
 }
@@ -263,6 +275,7 @@ func (s *scenario) address(ip string) *Address {
 // cluster starts a new cluster, whose leader was elected long ago.
 func (s *scenario) cluster(members []string) error {
 	clear(s.members)
+	clear(s.outside)
 	clear(s.wasEligible)
 	s.failedTrial = FailedTrial{}
 	s.v = View{Addresses: []Address{{IP: netip.MustParseAddr("203.0.113.10")}}, Since: start.Add(-time.Hour)}

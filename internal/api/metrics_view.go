@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // memberStates are the states by which members are counted.
@@ -101,6 +102,9 @@ func (m sink) cluster(s view.Status) {
 		}
 		m.flag("member_reachable", "Whether a member answers the leader.", member.State != view.StateUnreachable, "member", member.ID)
 		m.flag("member_off", "Whether a member was shut down cleanly.", member.Off, "member", member.ID)
+		if reachable := member.PubliclyReachable; reachable != nil {
+			m.flag("member_publicly_reachable", "Whether clients would reach a balancer; absent if that is not known.", *reachable, "member", member.ID)
+		}
 		bridge := cmp.Or(member.Bridge, &view.Bridge{})
 		m.flag("member_bridged", "Whether other balancers serve a member's clients through the bridge.", member.Bridge != nil, "member", member.ID)
 		m.set("bridge_connections", "Connections of a member's clients that the bridge relays.", float64(bridge.Connections), "member", member.ID)
@@ -113,7 +117,7 @@ func (m sink) cluster(s view.Status) {
 	for _, ip := range s.Addresses {
 		holder, ok := s.Member(ip.Holder)
 		here := slices.Contains([]view.AddressState{view.AddressClaimed, view.AddressUnverified, view.AddressPaused}, ip.State)
-		m.flag("address_held", "Whether a member that can serve has the floating IP, according to the cloud's last answer.", here && ok && !holder.CannotServe(), "ip", ip.IP.String())
+		m.flag("address_held", "Whether a member that can serve has the floating IP, according to the cloud's last answer.", here && ok && !holder.CannotServe() && ip.CutOff == "", "ip", ip.IP.String())
 		if ip.VerifiedAt != nil {
 			m.set("address_verified_timestamp_seconds", "When the cloud last confirmed the holder of the floating IP.", float64(ip.VerifiedAt.UnixMilli())/1000, "ip", ip.IP.String())
 		}

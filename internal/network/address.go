@@ -1,4 +1,4 @@
-// Package network tells which addresses this machine has, and whether a port answers.
+// Package network tells which addresses, routes and connections this machine has, and whether a port answers.
 package network
 
 import (

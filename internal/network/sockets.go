@@ -1,31 +1,27 @@
 package network
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
 // Sockets asks the kernel about the TCP sockets that listen on this machine (sock_diag(7)). It needs no privileges. It is
 // not safe for concurrent use.
-type Sockets struct {
-	netlink  int    // a file descriptor
-	sequence uint32 // of the last request
-	buffer   [32 << 10]byte
-}
+type Sockets struct{ *netlinkConn }
 
 // OpenSockets returns a Sockets, which the caller must close.
 func OpenSockets() (*Sockets, error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
+	conn, err := openNetlink(unix.NETLINK_SOCK_DIAG)
 	if err != nil {
-		return nil, fmt.Errorf("open netlink: %w; in a unit, RestrictAddressFamilies= must have AF_NETLINK", err)
+		return nil, err
 	}
-	return &Sockets{netlink: fd}, nil
+	return &Sockets{conn}, nil
 }
 
 // The kernel's structures, from linux/inet_diag.h.
@@ -50,9 +46,6 @@ type (
 		Inode            uint32
 	}
 )
-
-// Close ends the connection to the kernel.
-func (s *Sockets) Close() { _ = unix.Close(s.netlink) }
 
 // Queue returns how many connections wait to be accepted at address. listening is false if clients are refused there.
 func (s *Sockets) Queue(address netip.AddrPort) (waiting int, listening bool, err error) {
@@ -104,50 +97,16 @@ func (s *Sockets) Waiting(address netip.AddrPort) (int, error) {
 	return waiting[netip.IPv6Unspecified()], nil
 }
 
-// execute calls use with each of the kernel's answers about the listening sockets that r describes. The bridge does this up
-// to 50 times a second. A netlink library would let Go's scheduler watch the socket, and wake another thread each time.
+// execute calls use with each of the kernel's answers about the sockets that r describes. Without States, these are the
+// listening sockets.
 func (s *Sockets) execute(r diagRequest, flags uint16, use func(answer []byte)) error {
-	r.Protocol, r.States = unix.IPPROTO_TCP, 1<<unix.BPF_TCP_LISTEN
+	r.Protocol, r.States = unix.IPPROTO_TCP, cmp.Or(r.States, 1<<unix.BPF_TCP_LISTEN)
 	r.ID.Cookie = [2]uint32{^uint32(0), ^uint32(0)} // any
-	s.sequence++
-	header := unix.NlMsghdr{
-		Len: uint32(unix.NLMSG_HDRLEN + binary.Size(r)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST | flags, Seq: s.sequence,
-	}
-	request, err := binary.Append(nil, binary.NativeEndian, header)
-	if err == nil {
-		request, err = binary.Append(request, binary.NativeEndian, r)
-	}
-	if err == nil {
-		err = unix.Sendto(s.netlink, request, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK})
-	}
-	for done := false; err == nil && !done; {
-		done, err = s.receive(use, flags&unix.NLM_F_DUMP != 0)
-	}
-	return err
-}
-
-// receive calls use with the next answers, several for a list. done says that there are no more. The kernel has them ready
-// when it has taken the request.
-func (s *Sockets) receive(use func(answer []byte), list bool) (done bool, err error) {
-	n, _, err := unix.Recvfrom(s.netlink, s.buffer[:], unix.MSG_DONTWAIT)
+	question, err := binary.Append(nil, binary.NativeEndian, r)
 	if err != nil {
-		return false, err
+		return err
 	}
-	messages, err := syscall.ParseNetlinkMessage(s.buffer[:n])
-	for _, m := range messages {
-		switch {
-		case m.Header.Seq != s.sequence: // of a request that has failed
-		case m.Header.Type == unix.NLMSG_ERROR, m.Header.Type == unix.NLMSG_DONE:
-			if code := int32(binary.NativeEndian.Uint32(m.Data)); code != 0 {
-				return true, unix.Errno(-code)
-			}
-			return true, nil
-		default:
-			use(m.Data)
-			done = !list
-		}
-	}
-	return done, err
+	return s.request(unix.SOCK_DIAG_BY_FAMILY, flags, question, use)
 }
 
 // waitingAt returns how many connections wait at the listening socket of the kernel's answer.

@@ -90,6 +90,8 @@ func (id Identity) summary(a alert) string {
 		return either("no member can hold the address", "a member can hold the address again")
 	case fsm.EventUnserved:
 		return either("clients of "+e.Subject+" get errors", e.Subject+" is served again")
+	case fsm.EventClientsCutOff:
+		return either("clients do not reach "+e.Subject, "clients reach "+e.Subject+" again")
 	case fsm.EventBridged:
 		return "HAProxy on " + e.Subject + either(" is down, and the bridge serves its clients", " serves again")
 	case fsm.EventUnreachable:

@@ -42,12 +42,16 @@ type Address struct {
 	Moving *Moving `json:"moving"`
 	// Pinned is null unless only an operator's transfer keeps the address at its holder.
 	Pinned *Pin `json:"pinned"`
+	// CutOff says why clients do not reach the holder; it is empty if they do, as far as is known.
+	CutOff string `json:"cut_off,omitempty"`
 
 	// What follows stays in the process that has made the Status.
 
 	Own MemberState `json:"-"` // the state of this node with regard to this address alone
 	// Verdict is what its clients get.
 	Verdict fsm.Verdict `json:"-"`
+	// Reach is whether its clients reach the balancers.
+	Reach fsm.Reach `json:"-"`
 	// Unverifiable: the provider cannot tell the holder.
 	Unverifiable bool `json:"-"`
 	// Error is why the holder could not be confirmed; "" if it was.

@@ -34,6 +34,10 @@ const (
 	CannotWrite Code = "cannot_write" // Member cannot write to the cloud
 	Contested   Code = "contested"    // another client keeps moving Address away
 
+	// About the way of clients.
+	ClientsCutOff       Code = "clients_cut_off"      // Member has Address, and its clients do not reach it
+	PubliclyUnreachable Code = "publicly_unreachable" // clients would not reach Member
+
 	// About the machine of Member.
 	Disk        Code = "disk"        // it is full
 	Clock       Code = "clock"       // it is wrong

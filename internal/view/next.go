@@ -43,6 +43,8 @@ func whyFirst(next Member, others []Member) string {
 	switch {
 	case next.EffectivePriority > second.EffectivePriority:
 		return "the highest of the other eligible members"
+	case second.PublicFault != "" && next.PublicFault == "":
+		return fmt.Sprintf("because clients would not reach %s", second.ID)
 	case len(second.Lacks) > 0 && !slices.Equal(second.Lacks, next.Lacks):
 		return fmt.Sprintf("because %s lacks %s", second.ID, strings.Join(second.Lacks, ", "))
 	case second.Damped && !next.Damped:

@@ -91,6 +91,7 @@ func (c *Config) settings() []setting {
 		{"restart_grace", c.RestartGrace, live},
 		{"remove_after", c.RemoveAfter, live},
 		{"ports", c.Ports, live},
+		{"outside", c.Outside, live},
 		{"bridge.move_after", c.Bridge.MoveAfter, live},
 		{"bridge.client_address", c.Bridge.ClientAddress, live}, // the daemon does not use it
 		{"timing.heartbeat", c.Timing.Heartbeat, restart},

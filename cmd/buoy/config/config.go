@@ -49,6 +49,7 @@ type Config struct {
 	RestartGrace    time.Duration // 0..1 min
 	RemoveAfter     time.Duration // 10 min..30 days; 0: never
 	Ports           []uint16      // on which clients reach the balancer, without duplicates
+	Outside         bool          // buoy watches whether clients reach the balancers
 	Bridge          Bridge
 	Timing          Timing
 	FloatingIPs     []netip.Addr // at least one, except on a witness

@@ -54,6 +54,7 @@ func TestMinimalConfigurationGetsTheDefaults(t *testing.T) {
 		Preempt:    true,
 
 		RestartGrace: 10 * time.Second,
+		Outside:      true,
 		Bridge:       Bridge{ClientAddress: ClientAddressKept, MoveAfter: 5 * time.Second},
 		Timing:       Timing{300 * time.Millisecond, 300 * time.Millisecond, 150 * time.Millisecond},
 		FloatingIPs: []netip.Addr{
@@ -95,6 +96,7 @@ func TestValues(t *testing.T) {
 		{"preempt_delay: 1000s", func(c *Config) any { return c.PreemptDelay }, 1000 * time.Second},
 		{"preempt_delay: 0", func(c *Config) any { return c.PreemptDelay }, time.Duration(0)},
 		{"remove_after: 24h", func(c *Config) any { return c.RemoveAfter }, 24 * time.Hour},
+		{"outside: false", func(c *Config) any { return c.Outside }, false},
 		{"restart_grace: 0s", func(c *Config) any { return c.RestartGrace }, time.Duration(0)},
 		{"ports: [443, 80]", func(c *Config) any { return c.Ports }, []uint16{443, 80}},
 		{"bridge: {client_address: lost}", func(c *Config) any { return c.Bridge }, Bridge{ClientAddressLost, 5 * time.Second}},

@@ -56,6 +56,7 @@ func (s *section) config() *Config {
 	if c.RemoveAfter > 0 && c.RemoveAfter < shortestAbsence {
 		s.wrong("remove_after", "0s for never, or 10m..720h: a machine needs time to start again")
 	}
+	c.Outside = s.boolean("outside", true)
 	c.SecretFile, c.TLS = s.authentication()
 	c.Socket = s.socket("socket", DefaultSocket)
 	c.HTTP = s.http(c.Node)

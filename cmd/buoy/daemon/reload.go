@@ -132,7 +132,7 @@ func (p *parts) reload() (changed []string, err error) {
 	p.alerts.Replace(alerts)
 	p.node.SetPolicy(cluster.Policy{
 		Priority: next.Priority, Preempt: next.Preempt, PreemptDelay: next.PreemptDelay, RestartGrace: next.RestartGrace,
-		MoveAfter: next.Bridge.MoveAfter, Ports: next.Ports,
+		MoveAfter: next.Bridge.MoveAfter, Ports: next.Ports, Outside: wiring.OutsideSettings(next),
 	})
 	p.node.Members.SetRemoveAfter(next.RemoveAfter)
 	p.monitor.Replace(wiring.Checks(p.cfg.Checks, next.Checks, p.site))

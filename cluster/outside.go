@@ -1,0 +1,43 @@
+package cluster
+
+import (
+	"net/netip"
+
+	"github.com/buoy-lb/buoy/cluster/outside"
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// newWatcher returns what watches the way of clients from this node; nil if nothing does.
+func (n *Node) newWatcher() *outside.Watcher {
+	if n.cfg.Outside == nil {
+		return nil
+	}
+	return outside.New(*n.cfg.Outside, outside.Cluster{
+		Self: n.cfg.Member.ID,
+		State: func() (fsm.State, []netip.Addr) {
+			state := n.replica.State()
+			return state, n.replica.FloatingIPs(state)
+		},
+		Ports:  func() []uint16 { return *n.ports.Load() },
+		Report: n.setOutside,
+	})
+}
+
+// setOutside puts the Watcher's facts into this node's report.
+func (n *Node) setOutside(facts *fsm.Outside) {
+	if _, changed := n.self.change(func(r *fsm.Report) { r.Outside = facts }); changed {
+		n.wakeUp()
+	}
+}
+
+// logChanged tells those who read the replicated state that it has changed.
+func (n *Node) logChanged() {
+	n.wakeUp()
+	if n.watcher != nil {
+		n.watcher.LogChanged()
+	}
+}
+
+// reachesCloud reports whether this leader can be expected to write to the cloud. If clients do not reach it, its way to
+// the API is likely to be broken too, and finding that out would take many seconds.
+func (l *loop) reachesCloud() bool { return l.self.canWrite() && !l.lead.cutOff }

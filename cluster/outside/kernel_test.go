@@ -1,0 +1,110 @@
+package outside
+
+import (
+	"errors"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/network"
+)
+
+var (
+	floatingIP = netip.MustParseAddr("203.0.113.10")
+	privateIP  = netip.MustParseAddr("192.168.1.10")
+	anchor     = netip.MustParseAddr("10.17.0.5")
+)
+
+// fakeKernel has an anchor address and a default route over a link that works, unless a field says otherwise.
+type fakeKernel struct {
+	Network
+	noAddress, noRoute, noCarrier bool
+	err                           error
+}
+
+func (k *fakeKernel) Route(_, to netip.Addr) (network.Route, error) {
+	switch {
+	case k.err != nil:
+		return network.Route{}, k.err
+	case to == anchor && !k.noAddress:
+		return network.Route{Local: true}, nil
+	case k.noRoute:
+		return network.Route{}, network.ErrNoRoute
+	}
+	return network.Route{Interface: "eth0", Carrier: !k.noCarrier}, nil
+}
+
+// kernelWatcher returns the Watcher of lb1. The member holder has ip.
+func kernelWatcher(k *fakeKernel, o Options, ip netip.Addr, holder string) *Watcher {
+	o.Network = k
+	w := New(o, Cluster{Self: "lb1"})
+	w.location.Store(&Location{Arrival: map[netip.Addr]netip.Addr{ip: anchor}})
+	w.addresses = []netip.Addr{ip}
+	w.state.Claims = map[netip.Addr]fsm.Holding{ip: {Holder: holder}}
+	w.state.Reports = map[string]fsm.Report{holder: {Health: fsm.HealthOK}}
+	return w
+}
+
+func faultOf(w *Watcher, now time.Time) fsm.KernelFault {
+	var facts fsm.Outside
+	w.askKernel(&facts, now)
+	return append(facts.Faults, fsm.KernelFault{})[0]
+}
+
+func TestWhatCountsAsAKernelFault(t *testing.T) {
+	const noAddress, noRoute = "10.17.0.5 is on no interface", "it has no IPv4 route to the internet"
+	cloud, hook := Options{}, Options{Settings: Settings{HookRuns: true}}
+	program, layer2 := Options{Carrying: CarriedByProgram}, Options{Carrying: CarriedByBuoy}
+	for name, c := range map[string]struct {
+		options       Options
+		ip            netip.Addr
+		holder        string
+		before, after fakeKernel
+		want          string
+	}{
+		"nothing":                            {cloud, floatingIP, "lb1", fakeKernel{}, fakeKernel{}, ""},
+		"no carrier":                         {cloud, floatingIP, "lb1", fakeKernel{}, fakeKernel{noCarrier: true}, "eth0 has no carrier"},
+		"a standby never had the address":    {cloud, floatingIP, "lb2", fakeKernel{noAddress: true}, fakeKernel{noAddress: true}, noAddress},
+		"a standby never had a route":        {cloud, floatingIP, "lb2", fakeKernel{noRoute: true}, fakeKernel{noRoute: true}, noRoute},
+		"the kernel does not say":            {cloud, floatingIP, "lb1", fakeKernel{}, fakeKernel{err: errors.New("not permitted")}, ""},
+		"a hook has removed it on a standby": {hook, floatingIP, "lb2", fakeKernel{}, fakeKernel{noAddress: true, noRoute: true}, ""},
+		"a hook has yet to add it":           {hook, floatingIP, "lb1", fakeKernel{noAddress: true}, fakeKernel{noAddress: true}, ""},
+		"the holder loses what a hook adds":  {hook, floatingIP, "lb1", fakeKernel{}, fakeKernel{noAddress: true}, noAddress},
+		"the network translates it":          {program, floatingIP, "lb1", fakeKernel{noAddress: true}, fakeKernel{noAddress: true}, ""},
+		"the holder loses a program's route": {program, floatingIP, "lb1", fakeKernel{}, fakeKernel{noRoute: true}, noRoute},
+		"buoy adds it":                       {layer2, floatingIP, "lb1", fakeKernel{}, fakeKernel{noAddress: true}, ""},
+		"a private address needs no route":   {layer2, privateIP, "lb1", fakeKernel{noRoute: true}, fakeKernel{noRoute: true}, ""},
+		"a private address loses its route":  {layer2, privateIP, "lb1", fakeKernel{}, fakeKernel{noRoute: true}, noRoute},
+	} {
+		k := c.before
+		w := kernelWatcher(&k, c.options, c.ip, c.holder)
+		faultOf(w, time.Unix(0, 0))
+		k = c.after
+		if got := faultOf(w, time.Unix(1, 0)).Cause; got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestFaultLastsAfterTwoSecondsAndIsForgottenThreeAfterItsEnd(t *testing.T) {
+	k := &fakeKernel{}
+	w := kernelWatcher(k, Options{}, floatingIP, "lb1")
+	// Each step is a second. A fault of a second and a second fault do not add up.
+	const routeMissing, want = "x.xxx....", "nnnnLnnn-"
+	got := ""
+	for i, missing := range routeMissing {
+		k.noRoute = missing == 'x'
+		switch f := faultOf(w, time.Unix(int64(1000+i), 0)); {
+		case f.Lasting:
+			got += "L"
+		case f.Cause != "":
+			got += "n"
+		default:
+			got += "-"
+		}
+	}
+	if got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

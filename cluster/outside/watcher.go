@@ -1,0 +1,179 @@
+package outside
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/clock"
+)
+
+const (
+	// roundInterval is the time between two rounds of the Watcher. While something is about to be decided, it is
+	// quickInterval.
+	roundInterval = time.Second
+	quickInterval = 500 * time.Millisecond
+	// afterChange is how long the Watcher waits after a change of the log. A failover is then not slowed down, and several
+	// entries cause one round.
+	afterChange = 100 * time.Millisecond
+	// MaxAddresses is how many floating IPs are watched. It limits the size of a report.
+	MaxAddresses = 8
+)
+
+// Options say on which machine a Watcher runs.
+type Options struct {
+	Network Network
+	// Locate asks where this machine is; it is nil on a witness.
+	Locate func(context.Context) Location
+	// Carrying says when this machine has the addresses at which the packets of clients arrive.
+	Carrying Carrying
+	Settings Settings
+}
+
+// Settings are what a reload can change.
+type Settings struct {
+	// Enabled is the key `outside`.
+	Enabled bool
+	// HookRuns says that a hook runs when this member gets an address. The hook may add that address, or a route.
+	HookRuns bool
+}
+
+// Carrying says who puts the address on a machine at which the packets of clients arrive.
+type Carrying int
+
+// The kinds of Carrying.
+const (
+	// CarriedAlways: each balancer has the address at all times, as in a cloud.
+	CarriedAlways Carrying = iota
+	// CarriedByProgram: the operator's program may add it to the holder, or the network may translate it.
+	CarriedByProgram
+	// CarriedByBuoy: buoy adds it to the holder, and keeps it there.
+	CarriedByBuoy
+)
+
+// Cluster is what a Watcher needs from its member.
+type Cluster struct {
+	Self string // the member's ID
+	// State returns the replicated state and the floating IPs.
+	State func() (fsm.State, []netip.Addr)
+	// Ports returns the ports that clients use.
+	Ports func() []uint16
+	// Report gets the result of each round; nil while the Watcher is switched off.
+	Report func(*fsm.Outside)
+}
+
+// Watcher watches the way of clients from one member. SetSettings and LogChanged are safe for concurrent use.
+type Watcher struct {
+	network  Network
+	locate   func(context.Context) Location
+	carrying Carrying
+	cluster  Cluster
+
+	settings atomic.Pointer[Settings]
+	location atomic.Pointer[Location]
+	changed  chan struct{} // has room for one: the log or the settings have changed
+
+	// Only Run uses the rest. state and addresses are read again when the log has changed.
+	state     fsm.State
+	addresses []netip.Addr
+	kernel    map[netip.Addr]*kernelHistory // by floating IP
+}
+
+// New returns a Watcher. Run must follow.
+func New(o Options, c Cluster) *Watcher {
+	w := &Watcher{network: o.Network, locate: o.Locate, carrying: o.Carrying, cluster: c, changed: make(chan struct{}, 1)}
+	w.settings.Store(&o.Settings)
+	w.location.Store(&Location{})
+	w.forget()
+	return w
+}
+
+// SetSettings changes the settings soon.
+func (w *Watcher) SetSettings(s Settings) {
+	w.settings.Store(&s)
+	w.LogChanged()
+}
+
+// LogChanged makes the Watcher read the replicated state again. It never blocks.
+func (w *Watcher) LogChanged() {
+	select {
+	case w.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Run reports until ctx ends.
+func (w *Watcher) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if w.isBalancer() {
+		wg.Go(func() { w.keepLocated(ctx) })
+	}
+	w.readState()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+		case <-w.changed:
+			if clock.Sleep(ctx, afterChange) != nil {
+				return
+			}
+			w.readState()
+		}
+		began := time.Now()
+		if hurry := w.runRound(ctx); hurry {
+			timer.Reset(quickInterval - time.Since(began))
+		} else {
+			timer.Reset(clock.UntilNext(roundInterval))
+		}
+	}
+}
+
+func (w *Watcher) isBalancer() bool { return w.locate != nil }
+
+func (w *Watcher) readState() {
+	select {
+	case <-w.changed: // The state that is read now contains that change.
+	default:
+	}
+	w.state, w.addresses = w.cluster.State()
+	w.addresses = w.addresses[:min(len(w.addresses), MaxAddresses)]
+}
+
+// forget deletes all that the Watcher has seen.
+func (w *Watcher) forget() {
+	w.kernel = map[netip.Addr]*kernelHistory{}
+}
+
+// runRound gathers the facts once and reports them. It returns whether the next round should follow quickly.
+func (w *Watcher) runRound(ctx context.Context) (hurry bool) {
+	if !w.settings.Load().Enabled {
+		w.forget()
+		w.cluster.Report(nil)
+		return false
+	}
+	var facts fsm.Outside
+	if w.isBalancer() {
+		hurry = w.askKernel(&facts, time.Now())
+	}
+	if ctx.Err() == nil {
+		w.cluster.Report(&facts)
+	}
+	return hurry
+}
+
+// holderOf returns the member that has ip and whose checks pass; "" if there is none, or while ip moves.
+func (w *Watcher) holderOf(ip netip.Addr) string {
+	id, moving := w.state.HolderOf(ip)
+	health := w.state.Reports[id].Health
+	if moving || health != fsm.HealthOK && health != fsm.HealthDegraded {
+		return ""
+	}
+	return id
+}

@@ -1,0 +1,67 @@
+package network
+
+import (
+	"encoding/binary"
+	"fmt"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// netlinkConn asks the kernel questions. The bridge asks up to 50 times a second. A netlink library would let Go's
+// scheduler watch the socket, and wake another thread for each answer.
+type netlinkConn struct {
+	fd       int
+	sequence uint32 // of the last request
+	buffer   [32 << 10]byte
+}
+
+func openNetlink(protocol int) (*netlinkConn, error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, protocol)
+	if err != nil {
+		return nil, fmt.Errorf("open netlink: %w; in a unit, RestrictAddressFamilies= must have AF_NETLINK", err)
+	}
+	return &netlinkConn{fd: fd}, nil
+}
+
+// Close ends the connection to the kernel.
+func (c *netlinkConn) Close() { _ = unix.Close(c.fd) }
+
+// request sends a question, and calls use with each of the kernel's answers.
+func (c *netlinkConn) request(kind, flags uint16, question []byte, use func(answer []byte)) error {
+	c.sequence++
+	message := make([]byte, unix.NLMSG_HDRLEN, unix.NLMSG_HDRLEN+len(question))
+	binary.NativeEndian.PutUint32(message, uint32(cap(message)))
+	binary.NativeEndian.PutUint16(message[4:], kind)
+	binary.NativeEndian.PutUint16(message[6:], unix.NLM_F_REQUEST|flags)
+	binary.NativeEndian.PutUint32(message[8:], c.sequence)
+	err := unix.Sendto(c.fd, append(message, question...), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK})
+	for done := false; err == nil && !done; {
+		done, err = c.receive(use, flags&unix.NLM_F_DUMP != 0)
+	}
+	return err
+}
+
+// receive calls use with the next answers, several for a list. done says that there are no more. The kernel has them ready
+// when it has taken the request.
+func (c *netlinkConn) receive(use func(answer []byte), list bool) (done bool, err error) {
+	n, _, err := unix.Recvfrom(c.fd, c.buffer[:], unix.MSG_DONTWAIT)
+	if err != nil {
+		return false, err
+	}
+	messages, err := syscall.ParseNetlinkMessage(c.buffer[:n])
+	for _, m := range messages {
+		switch {
+		case m.Header.Seq != c.sequence: // of a request that has failed
+		case m.Header.Type == unix.NLMSG_ERROR, m.Header.Type == unix.NLMSG_DONE:
+			if code := int32(binary.NativeEndian.Uint32(m.Data)); code != 0 {
+				return true, unix.Errno(-code)
+			}
+			return true, nil
+		default:
+			use(m.Data)
+			done = !list
+		}
+	}
+	return done, err
+}

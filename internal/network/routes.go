@@ -1,0 +1,104 @@
+package network
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+)
+
+// ErrNoRoute is returned by [Routes.Lookup] if the kernel would not send the packet.
+var ErrNoRoute = errors.New("no route")
+
+// Route is how the kernel would send a packet.
+type Route struct {
+	// Local says that the destination is an address of this machine. The other fields are then empty.
+	Local bool
+	// Source is the sender's address that the kernel would choose.
+	Source netip.Addr
+	// Interface is where the packet would leave, and Carrier whether that link works.
+	Interface string
+	Carrier   bool
+}
+
+// Routes asks the kernel about its routes (rtnetlink(7)). It needs no privileges, and sends no packet. It is not safe for
+// concurrent use.
+type Routes struct{ *netlinkConn }
+
+// OpenRoutes returns a Routes, which the caller must close.
+func OpenRoutes() (*Routes, error) {
+	conn, err := openNetlink(unix.NETLINK_ROUTE)
+	if err != nil {
+		return nil, err
+	}
+	return &Routes{conn}, nil
+}
+
+// Lookup returns the route to the address to, as `ip route get` does. from is the sender, an address of this machine; it
+// may be the zero Addr.
+func (r *Routes) Lookup(from, to netip.Addr) (Route, error) {
+	header := nl.RtMsg{RtMsg: unix.RtMsg{Family: uint8(familyOf(to)), Dst_len: uint8(to.BitLen()), Src_len: uint8(from.BitLen())}}
+	question := append(header.Serialize(), nl.NewRtAttr(unix.RTA_DST, to.AsSlice()).Serialize()...)
+	if from.IsValid() {
+		question = append(question, nl.NewRtAttr(unix.RTA_SRC, from.AsSlice()).Serialize()...)
+	}
+	var route Route
+	var link uint32
+	err := r.request(unix.RTM_GETROUTE, 0, question, func(answer []byte) { route, link = parseRoute(answer) })
+	switch {
+	// The last three errors stand for routes of the types unreachable, blackhole and prohibit.
+	case errors.Is(err, unix.ENETUNREACH), errors.Is(err, unix.EHOSTUNREACH), errors.Is(err, unix.EINVAL), errors.Is(err, unix.EACCES):
+		return Route{}, ErrNoRoute
+	case err == nil && !route.Local:
+		route.Interface, route.Carrier, err = r.linkState(link)
+	}
+	if err != nil {
+		return Route{}, fmt.Errorf("ask the kernel for the route to %s: %w", to, err)
+	}
+	return route, nil
+}
+
+// parseRoute returns the route in the kernel's answer, and the index of its interface.
+func parseRoute(answer []byte) (route Route, link uint32) {
+	if len(answer) < unix.SizeofRtMsg {
+		return Route{}, 0
+	}
+	if nl.DeserializeRtMsg(answer).Type == unix.RTN_LOCAL {
+		return Route{Local: true}, 0
+	}
+	attributes, _ := nl.ParseRouteAttr(answer[unix.SizeofRtMsg:]) // what cannot be read is missing
+	for _, a := range attributes {
+		switch {
+		case a.Attr.Type == unix.RTA_PREFSRC:
+			route.Source, _ = netip.AddrFromSlice(a.Value)
+		case a.Attr.Type == unix.RTA_OIF && len(a.Value) == 4:
+			link = binary.NativeEndian.Uint32(a.Value)
+		}
+	}
+	return route, link
+}
+
+// linkState returns the name of the interface with this index, and whether its link works. Two ioctls cost less than
+// netlink's answer, which contains all statistics.
+func (r *Routes) linkState(index uint32) (name string, carrier bool, err error) {
+	link, err := unix.NewIfreq("")
+	if err != nil {
+		return "", false, err
+	}
+	link.SetUint32(index)
+	if err := unix.IoctlIfreq(r.fd, unix.SIOCGIFNAME, link); err != nil {
+		return "", false, err
+	}
+	err = unix.IoctlIfreq(r.fd, unix.SIOCGIFFLAGS, link)
+	return link.Name(), link.Uint16()&unix.IFF_RUNNING != 0, err
+}
+
+func familyOf(ip netip.Addr) int {
+	if ip.Is4() {
+		return unix.AF_INET
+	}
+	return unix.AF_INET6
+}

@@ -1,0 +1,69 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// AddReach adds whether clients reach the balancers. addresses come from fsm.JudgeReach, and are in the order of Addresses.
+// Call it before Complete.
+func (s *Status) AddReach(addresses []fsm.Address) {
+	for i, a := range addresses {
+		ip := &s.Addresses[i]
+		ip.Reach = a.Reach
+		if holder, _ := s.Member(ip.Holder); holder.RaftID == a.Holder { // otherwise the cloud has shown it elsewhere
+			ip.CutOff = a.Reach.CutOff
+		}
+		for j := range s.Members {
+			s.Members[j].addStanding(a.Reach.Standings[s.Members[j].RaftID], *ip)
+		}
+	}
+}
+
+// addStanding adds how m looks to the clients of ip. If m is unreachable for one address, the others do not change that.
+func (m *Member) addStanding(standing fsm.Standing, ip Address) {
+	m.PublicFault = cmp.Or(m.PublicFault, standing.Unreachable)
+	if ip.Holder == m.ID {
+		m.PublicFault = cmp.Or(m.PublicFault, ip.CutOff)
+	}
+	if m.PublicFault != "" {
+		m.PubliclyReachable = new(false)
+	}
+}
+
+// clientsCutOff returns the problem that the clients of ip do not reach its holder, with what keeps the address there.
+func (s Status) clientsCutOff(ip Address, holder Member) Finding {
+	fact := fmt.Sprintf("clients do not reach %s on %s: %s", ip.IP, holder.ID, ip.CutOff)
+	remedy := repairPublicSide(holder)
+	otherIsReached := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible && m.ID != holder.ID && m.PublicFault == "" })
+	switch {
+	case !otherIsReached:
+		fact += ". They would reach no other balancer either"
+	case !ip.Reach.Enforced:
+		fact += ". It stays there, because a balancer runs an older build or has outside: false"
+		remedy += ", or move the address with \"buoy transfer\""
+	}
+	f := Degraded(fact, remedy).About(ClientsCutOff, holder.ID)
+	f.Address = ip.IP
+	return f
+}
+
+// repairPublicSide returns what to do about a balancer that clients do not reach.
+func repairPublicSide(m Member) string {
+	return fmt.Sprintf("repair the public network of %s: \"ip address\" and \"ip route\" there show what is missing", m.ID)
+}
+
+// ofReach returns the warnings about balancers that clients would not reach. A holder that is cut off has a worse finding.
+func (s Status) ofReach() (found []Finding) {
+	for _, m := range s.Members {
+		cutOff := slices.ContainsFunc(s.Addresses, func(ip Address) bool { return ip.Holder == m.ID && ip.CutOff != "" })
+		if m.PublicFault != "" && !cutOff {
+			fact := fmt.Sprintf("clients would not reach %s: %s", m.ID, m.PublicFault)
+			found = append(found, Warning(fact, repairPublicSide(m)).About(PubliclyUnreachable, m.ID))
+		}
+	}
+	return found
+}
