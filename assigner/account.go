@@ -11,6 +11,7 @@ type Place struct {
 	Name     string     // its hostname
 	Region   string     // where its addresses can be, as in Address.Region
 	Private  netip.Addr // in its first private network; the zero Addr if it is in none
+	Public   netip.Addr // its own public IPv4 address; the zero Addr if it has none
 }
 
 // Describer is a provider whose cloud tells a machine where it is.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/fsm"
@@ -36,6 +37,16 @@ func (n *Node) logChanged() {
 	if n.watcher != nil {
 		n.watcher.LogChanged()
 	}
+}
+
+// watchersWaitFor reports whether the followers' Watchers need one of these entries at once, and not with the next entry.
+func watchersWaitFor(commands []fsm.Command, state fsm.State) bool {
+	return slices.ContainsFunc(commands, func(c fsm.Command) bool {
+		if c.Report == nil || c.Report.Outside == nil {
+			return c.Proof != nil
+		}
+		return outside.ConcernsOthers(state.Reports[c.Report.Member].Outside, c.Report.Outside)
+	})
 }
 
 // reachesCloud reports whether this leader can be expected to write to the cloud. If clients do not reach it, its way to

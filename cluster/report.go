@@ -93,7 +93,7 @@ func (n *Node) Contact() fsm.Contact {
 		LastIndex: n.replica.Raft.LastIndex(), AppliedIndex: n.replica.Raft.AppliedIndex(),
 		Voter:  n.replica.IsVoter(n.cfg.Member.ID),
 		Member: member, Report: report, Hint: n.hint.Load(), Bridge: n.bridge.Load(), Founders: n.Members.Founders(),
-		Unanswered: n.arrival.Unanswered(), BalancerBegins: true,
+		BalancerBegins: true,
 	}
 	for _, f := range n.cfg.Warnings() {
 		c.Warnings, c.Codes = append(c.Warnings, f.Text), append(c.Codes, string(f.Code))

@@ -34,7 +34,8 @@ func (l *loop) updateLog(v fsm.View, now time.Time) time.Time {
 		return time.Time{}
 	}
 	moves := len(t.unlogged)
-	commands := slices.Concat(l.missing(l.replica.State(), now), fsm.BackendEntries(v, now), t.unlogged)
+	state := l.replica.State()
+	commands := slices.Concat(l.missing(state, now), fsm.BackendEntries(v, now), fsm.ProofEntries(v), t.unlogged)
 	switch after := t.orderedAt.Add(afterOrder); {
 	case len(commands) == 0:
 		return time.Time{}
@@ -42,15 +43,17 @@ func (l *loop) updateLog(v fsm.View, now time.Time) time.Time {
 		return after
 	}
 	t.writing = true
+	urgent := moves > 0 || watchersWaitFor(commands, state)
 	l.wg.Go(func() {
 		err := l.applyAll(t.ctx, commands)
-		l.post(func(l *loop) { l.logUpdated(t, moves, err) })
+		l.post(func(l *loop) { l.logUpdated(t, moves, urgent, err) })
 	})
 	return time.Time{}
 }
 
-// logUpdated handles the end of updateLog, which has written the first moves of t.unlogged.
-func (l *loop) logUpdated(t *leaderState, moves int, err error) {
+// logUpdated handles the end of updateLog, which has written the first moves of t.unlogged. urgent says that the
+// followers need the entries at once.
+func (l *loop) logUpdated(t *leaderState, moves int, urgent bool, err error) {
 	t.writing = false
 	if err != nil {
 		t.writeAt = time.Now().Add(writeRetry)
@@ -58,7 +61,7 @@ func (l *loop) logUpdated(t *leaderState, moves int, err error) {
 		return
 	}
 	t.unlogged = t.unlogged[moves:]
-	if moves > 0 && l.lead == t { // followers learn with the next entry that these are committed
+	if urgent && l.lead == t { // followers learn with the next entry that these are committed
 		t.untold = t.proving // that entry may have left before
 		l.prove()
 	}

@@ -45,6 +45,7 @@ func (s State) clone() State {
 	s.Pins = maps.Clone(s.Pins)
 	s.Transitions = slices.Clip(s.Transitions) // shared: an append must make another array
 	s.Refusals = slices.Clone(s.Refusals)
+	s.Proofs = slices.Clone(s.Proofs)
 	if s.Paused != nil {
 		s.Paused = new(*s.Paused)
 	}
@@ -97,6 +98,8 @@ func (s *State) apply(c Command, term uint64) Applied {
 		s.FailedTrial = *c.FailedTrial
 	case c.Excuse != nil:
 		s.putExcuse(*c.Excuse)
+	case c.Proof != nil:
+		s.putProof(*c.Proof)
 	}
 	return Applied{}
 }

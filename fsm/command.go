@@ -43,6 +43,8 @@ type Command struct {
 	FailedTrial *FailedTrial `json:"failed_trial,omitempty"`
 	// Excuse replaces or ends what an operator has accepted at a member.
 	Excuse *Excuse `json:"excuse,omitempty"`
+	// Proof replaces or deletes the record that a probe from outside has worked.
+	Proof *Proof `json:"proof,omitempty"`
 }
 
 // Resume ends State.Paused, if there is a pause.

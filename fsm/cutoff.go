@@ -34,6 +34,9 @@ func (p *placer) escapeCutOff(a Address, holder Candidate) (Placement, bool) {
 		for _, c := range p.targets(a) {
 			if wouldServe(c, needed) {
 				why := Reason{Code: ReasonCutOff, IP: cut.IP, Detail: cut.Reach.CutOff, Member: c.label()}
+				if cut.Reach.standing(holder.Member.ID).Unreachable == "" {
+					why.Code = ReasonAddressSilent
+				}
 				return Placement{IP: a.IP, Member: c.Member.ID, Reason: why}, true
 			}
 		}
@@ -55,7 +58,8 @@ func wouldServe(c Candidate, addresses []Address) bool {
 // mayNotBeReached reports whether c must not take a from an eligible holder, because clients might not reach it.
 func (p *placer) mayNotBeReached(a Address, c Candidate) bool {
 	return slices.ContainsFunc(p.movingWith(a), func(each Address) bool {
-		return each.Reach.standing(c.Member.ID).MayNotPreempt
+		// After a trial that has failed, a move by priority would only be a second trial.
+		return each.Reach.standing(c.Member.ID).MayNotPreempt || each.Reach.Enforced && each.Reach.TrialFailed
 	})
 }
 

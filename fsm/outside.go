@@ -10,6 +10,15 @@ import (
 type Outside struct {
 	// Faults are what this machine's kernel lacks to serve clients.
 	Faults []KernelFault `json:"faults,omitempty"`
+	// Public are the machine's own addresses on the clients' side, one for each family. Ports are those that clients use.
+	Public []netip.Addr `json:"public,omitempty"`
+	Ports  []uint16     `json:"ports,omitempty"`
+	// Closed says at which ports of Public and of the floating IPs no program listens. There a refusal is an answer.
+	Closed []netip.AddrPort `json:"closed,omitempty"`
+	// Probes are the results of this member's probes. A probe that has never worked, and has no Proof, is left out.
+	Probes []Probe `json:"probes,omitempty"`
+	// Visits has the floating IPs of this member that have a lost Proof, as soon as it knows whether clients arrive.
+	Visits map[netip.Addr]Visits `json:"visits,omitempty"`
 }
 
 // KernelFault says that a machine lacks a link, a route or an address that the clients of a floating IP need.
@@ -39,4 +48,61 @@ func (o Outside) kernelFault(ip netip.Addr) KernelFault {
 		return o.Faults[i]
 	}
 	return KernelFault{}
+}
+
+// ProbeKind says where a probe goes.
+type ProbeKind string
+
+// The kinds of probes.
+const (
+	// ProbeFloatingIP goes from another member to a floating IP.
+	ProbeFloatingIP ProbeKind = "floating_ip"
+	// ProbePublicAddress goes from another member to a balancer's own public address.
+	ProbePublicAddress ProbeKind = "public_address"
+	// ProbeAPIFromFloatingIP is a holder's connection from a floating IP to the cloud's API.
+	ProbeAPIFromFloatingIP ProbeKind = "api_from_floating_ip"
+	// ProbeAPIFromPublicAddress is a balancer's connection from its own address to the cloud's API. It is only made while it
+	// matters whether that balancer's network works.
+	ProbeAPIFromPublicAddress ProbeKind = "api_from_public_address"
+)
+
+// Probe sums up one member's last probes of one address and port.
+type Probe struct {
+	Kind ProbeKind `json:"kind"`
+	// Member is the ID of the balancer that is probed.
+	Member string `json:"member"`
+	// IP is the address that the Kind names. Port is 0 towards the API.
+	IP     netip.Addr  `json:"ip"`
+	Port   uint16      `json:"port,omitempty"`
+	Result ProbeResult `json:"result"`
+}
+
+// ProbeResult says how well a probe is answered.
+type ProbeResult string
+
+// The results of probes.
+const (
+	ProbeAnswered ProbeResult = "answered" // but not yet ten times in a row
+	ProbeSteady   ProbeResult = "steady"   // ten times in a row
+	ProbeLossy    ProbeResult = "lossy"    // three of ten were lost, or it was silent, and it has not been steady since
+	ProbeSilent   ProbeResult = "silent"   // the last four were lost or refused
+)
+
+// Visits says whether new clients have connected to a holder since its probes were lost.
+type Visits string
+
+// What a holder can find out about new clients.
+const (
+	VisitsSeen Visits = "seen"
+	VisitsNone Visits = "none"
+	// VisitsHidden: the holder cannot see the connections of its balancer, which runs in a container.
+	VisitsHidden Visits = "hidden"
+)
+
+// PublicAddress returns the own public address of the same family as ip; the zero Addr if there is none.
+func (o Outside) PublicAddress(ip netip.Addr) netip.Addr {
+	if i := slices.IndexFunc(o.Public, func(own netip.Addr) bool { return own.Is4() == ip.Is4() }); i >= 0 {
+		return o.Public[i]
+	}
+	return netip.Addr{}
 }

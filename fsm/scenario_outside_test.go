@@ -1,8 +1,10 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -13,15 +15,37 @@ import (
 //	older lb3                  it does not watch
 //	kernel lb1 no_route [new]  what its kernel lacks; new: the fault has just begun or ended
 //	kernel lb1 ok
+//	probe lb1 public,floating silent [by=lb2,lb3]
+//	                           the result of the other members' probes of lb1, or of all; none: no result. api and online
+//	                           are lb1's own connections to the API, from the floating IP and from its own address
+//	visits lb1 none            whether new clients arrive
+//	prove                      the leader commits ProofEntries
+//	moved lb2 code=fault       the cloud confirms a move
 //	reach                      the Reach of each address
 //	drain lb1                  whether an operator may drain it
 func (s *scenario) outsideCommand(command string, args []string, options map[string]string) (answer string, err error) {
 	a, own := s.address(options["ip"]), s.outside[args[0]]
 	switch command {
 	case "watching":
-		for name := range s.members {
+		for name, c := range s.members {
 			s.outside[name] = &Outside{}
+			if c.Member.Role == RoleBalancer {
+				s.outside[name] = &Outside{Public: []netip.Addr{publicAddressOf(name)}, Ports: []uint16{443}}
+			}
 		}
+	case "probe":
+		for kind := range strings.SplitSeq(args[1], ",") {
+			s.setProbes(args[0], probeKinds[kind], a.IP, ProbeResult(args[2]), options["by"])
+		}
+	case "visits":
+		own.Visits = map[netip.Addr]Visits{a.IP: Visits(args[1])}
+	case "prove":
+		return s.prove(), nil
+	case "moved":
+		for _, o := range s.outside { // The probes of the address start anew.
+			o.Probes, o.Visits = slices.DeleteFunc(o.Probes, func(p Probe) bool { return p.IP == a.IP }), nil
+		}
+		a.Holder, a.LastMove = args[0], LastMove{Code: Code(options["code"]), From: a.Holder, At: s.time(0)}
 	case "older":
 		delete(s.outside, args[0])
 	case "kernel":
@@ -44,15 +68,71 @@ func (s *scenario) outsideCommand(command string, args []string, options map[str
 	return answer, nil
 }
 
+var probeKinds = map[string]ProbeKind{
+	"public": ProbePublicAddress, "floating": ProbeFloatingIP, "api": ProbeAPIFromFloatingIP, "online": ProbeAPIFromPublicAddress,
+}
+
+// publicAddressOf returns 192.0.2.1 for lb1, and so on.
+func publicAddressOf(name string) netip.Addr {
+	return netip.AddrFrom4([4]byte{192, 0, 2, name[2] - '0'})
+}
+
+// setProbes sets the result of the probes of the balancer target, or of "all", at the members named in by, or at all members.
+func (s *scenario) setProbes(target string, kind ProbeKind, floating netip.Addr, result ProbeResult, by string) {
+	towardsAPI := kind == ProbeAPIFromFloatingIP || kind == ProbeAPIFromPublicAddress
+	for probed, c := range s.members {
+		p := Probe{Kind: kind, Member: probed, IP: floating, Result: result}
+		if kind == ProbePublicAddress || kind == ProbeAPIFromPublicAddress {
+			p.IP = publicAddressOf(probed)
+		}
+		if !towardsAPI {
+			p.Port = 443
+		}
+		for prober, o := range s.outside {
+			if target != "all" && target != probed || c.Member.Role == RoleWitness || towardsAPI != (prober == probed) || by != "" && !strings.Contains(by, prober) {
+				continue
+			}
+			o.Probes = slices.DeleteFunc(o.Probes, func(old Probe) bool { return old.Kind == kind && old.Member == probed })
+			if result != "none" {
+				o.Probes = append(o.Probes, p)
+			}
+		}
+	}
+}
+
+// prove applies ProofEntries, and returns what the log then says.
+func (s *scenario) prove() string {
+	state := State{Proofs: s.v.Proofs}
+	for _, entry := range ProofEntries(s.view()) {
+		state.putProof(*entry.Proof)
+	}
+	s.v.Proofs = state.Proofs
+	var proofs []string
+	for _, p := range state.Proofs {
+		text := fmt.Sprintf("%s at %s", p.Kind, p.Member)
+		if p.Lost {
+			text += " (lost)"
+		}
+		proofs = append(proofs, text)
+	}
+	slices.Sort(proofs)
+	return "proofs: " + cmp.Or(strings.Join(proofs, ", "), "none") + "\n"
+}
+
 func describeReach(a Address) string {
 	text := fmt.Sprintf("%s: not cut off\n", a.IP)
 	if a.Reach.CutOff != "" {
 		text = fmt.Sprintf("%s: cut off (%s)\n", a.IP, a.Reach.CutOff)
 	}
+	if a.Reach.Suspected != "" {
+		text = fmt.Sprintf("%s: suspected (%s)\n", a.IP, a.Reach.Suspected)
+	}
 	for _, id := range slices.Sorted(maps.Keys(a.Reach.Standings)) {
 		switch standing := a.Reach.Standings[id]; {
 		case standing.Unreachable != "":
 			text += fmt.Sprintf("  %s is unreachable (%s)\n", id, standing.Unreachable)
+		case standing.Lossy != "":
+			text += fmt.Sprintf("  %s loses probes\n", id)
 		case standing.Doubtful:
 			text += fmt.Sprintf("  %s is doubtful\n", id)
 		}

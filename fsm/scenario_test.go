@@ -207,6 +207,7 @@ func (s *scenario) command(words, args []string, options map[string]string) (ans
 		}
 	case "holder", "moving":
 		a.Holder, a.Moving, a.Away, a.From = args[0], words[0] == "moving", false, options["from"]
+		a.LastMove.Next = Code(options["code"])
 	case "report":
 		c.Report = report(c.Member, args[1], options)
 	case "down", "stopped":

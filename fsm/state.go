@@ -41,6 +41,8 @@ type State struct {
 	FailedTrial FailedTrial `json:"failed_trial,omitzero"`
 	// Excuses are the failures in spite of which an operator has transferred an address, by the target's ID.
 	Excuses map[string]Excuse `json:"excuses,omitempty"`
+	// Proofs are the probes from outside that have worked.
+	Proofs []Proof `json:"proofs,omitempty"`
 	// Paused, unless nil, forbids every leader to write to the cloud.
 	Paused *Pause `json:"paused,omitempty"`
 	// Handover is the last move that was announced before its ticket.

@@ -26,6 +26,11 @@ func (p *Provider) Describe(ctx context.Context) (place assigner.Place, err erro
 			break
 		}
 	}
+	for _, public := range m.Interfaces.Public {
+		if place.Public, err = netip.ParseAddr(public.IPv4.Address); err == nil {
+			break
+		}
+	}
 	return place, nil
 }
 

@@ -20,10 +20,10 @@ func TestDescribe(t *testing.T) {
 		"in a VPC": {PrivateIPv4: private}, "in none": {NoVPC: true}, "without an anchor": {PrivateIPv4: private, CustomImage: true},
 	} {
 		a := newAccount(t, dotest.Options{})
-		d.ID, d.Name, d.Region = lb1, "web-1", "fra1"
+		d.ID, d.Name, d.Region, d.PublicIPv4 = lb1, "web-1", "fra1", netip.MustParseAddr("192.0.2.1")
 		a.AddDroplet(d)
 		got, err := a.provider(t, func(o *Options) { o.TokenFile, o.Token = "", "none" }).Describe(t.Context())
-		want := assigner.Place{Instance: "101", Name: "web-1", Region: "fra1", Private: d.PrivateIPv4}
+		want := assigner.Place{Instance: "101", Name: "web-1", Region: "fra1", Private: d.PrivateIPv4, Public: d.PublicIPv4}
 		if err != nil || got != want {
 			t.Errorf("%s: %+v, %v; want %+v", name, got, err, want)
 		}

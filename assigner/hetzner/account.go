@@ -27,9 +27,11 @@ func (p *Provider) Describe(ctx context.Context) (assigner.Place, error) {
 		}
 		texts[key] = string(text)
 	}
+	_, text, _ := p.Metadata.Get(ctx, "hetzner/v1/metadata/public-ipv4") // A server need not have that address.
+	public, _ := netip.ParseAddr(strings.TrimSpace(string(text)))
 	return assigner.Place{
 		Instance: instance(id), Name: oneline.Of(strings.TrimSpace(texts["hostname"])),
-		Region: oneline.Of(strings.TrimSpace(texts["region"])), Private: firstPrivate(texts["private-networks"]),
+		Region: oneline.Of(strings.TrimSpace(texts["region"])), Private: firstPrivate(texts["private-networks"]), Public: public,
 	}, nil
 }
 

@@ -19,6 +19,20 @@ const (
 type Location struct {
 	// Arrival has, for each floating IP, the address of this machine at which its packets arrive.
 	Arrival map[netip.Addr]netip.Addr
+	// Public are the machine's own addresses on the clients' side. Without them, the default route shows such an address.
+	Public []netip.Addr
+	// API are the addresses of the cloud's API. There are none without a cloud, or if the API is reached through a proxy.
+	API []netip.AddrPort
+}
+
+// apiFor returns the addresses of the API in the family of ip.
+func (l *Location) apiFor(ip netip.Addr) (api []netip.AddrPort) {
+	for _, at := range l.API {
+		if at.Addr().Is4() == ip.Is4() {
+			api = append(api, at)
+		}
+	}
+	return api
 }
 
 // keepLocated keeps the Location up to date until ctx ends. It has a goroutine of its own, because the answers are slow
@@ -46,5 +60,14 @@ func (w *Watcher) updateLocation(ctx context.Context) {
 	if len(next.Arrival) == 0 {
 		next.Arrival = last.Arrival
 	}
+	if len(next.Public) == 0 {
+		next.Public = last.Public
+	}
+	if len(next.API) == 0 {
+		next.API = last.API
+	}
 	w.location.Store(&next)
+	if len(last.Arrival) == 0 && len(next.Arrival) > 0 {
+		w.LogChanged() // The other members wait for this machine's address.
+	}
 }

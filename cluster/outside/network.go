@@ -1,6 +1,7 @@
 package outside
 
 import (
+	"context"
 	"net/netip"
 
 	"github.com/buoy-lb/buoy/internal/network"
@@ -10,28 +11,13 @@ import (
 type Network interface {
 	// Route is [network.Routes.Lookup].
 	Route(from, to netip.Addr) (network.Route, error)
+	// Queue is [network.Sockets.Queue].
+	Queue(address netip.AddrPort) (waiting int, listening bool, err error)
+	// HalfOpen is [network.HalfOpen].
+	HalfOpen(ctx context.Context, addresses []netip.AddrPort) []error
+	// Connect is [network.ConnectFrom]. It may be called beside the other methods.
+	Connect(ctx context.Context, from netip.Addr, to netip.AddrPort) error
+	// Clients returns a number for each connection from another machine to these ports of arrival. process is the ID of the
+	// balancer's process; 0 if it is not known. An error means that the connections cannot be seen.
+	Clients(arrival netip.Addr, ports []uint16, process int) (map[uint64]bool, error)
 }
-
-// Linux is the Network of this machine. It needs no privileges. It is not safe for concurrent use.
-type Linux struct {
-	routes *network.Routes
-}
-
-var _ Network = (*Linux)(nil)
-
-// OpenLinux returns the Network of this machine, which the caller must close.
-func OpenLinux() (*Linux, error) {
-	routes, err := network.OpenRoutes()
-	if err != nil {
-		return nil, err
-	}
-	return &Linux{routes: routes}, nil
-}
-
-// Close ends the connections to the kernel.
-func (l *Linux) Close() {
-	l.routes.Close()
-}
-
-// Route asks the kernel for a route.
-func (l *Linux) Route(from, to netip.Addr) (network.Route, error) { return l.routes.Lookup(from, to) }

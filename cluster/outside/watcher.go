@@ -80,6 +80,10 @@ type Watcher struct {
 	state     fsm.State
 	addresses []netip.Addr
 	kernel    map[netip.Addr]*kernelHistory // by floating IP
+	public    []netip.Addr                  // this machine's own addresses on the clients' side
+	targets   []target                      // of the last round
+	histories map[destination]*probeHistory
+	looks     map[netip.Addr]*clientLook // by floating IP
 }
 
 // New returns a Watcher. Run must follow.
@@ -115,17 +119,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	w.readState()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		case <-w.changed:
-			if clock.Sleep(ctx, afterChange) != nil {
-				return
-			}
-			w.readState()
-		}
+	for w.awaitRound(ctx, timer.C) {
 		began := time.Now()
 		if hurry := w.runRound(ctx); hurry {
 			timer.Reset(quickInterval - time.Since(began))
@@ -137,11 +131,33 @@ func (w *Watcher) Run(ctx context.Context) {
 
 func (w *Watcher) isBalancer() bool { return w.locate != nil }
 
-func (w *Watcher) readState() {
+// awaitRound waits until the next round is due or the log has changed, and then reads the state if it has changed. It returns
+// false when ctx has ended.
+func (w *Watcher) awaitRound(ctx context.Context, due <-chan time.Time) bool {
+	changed := false
 	select {
-	case <-w.changed: // The state that is read now contains that change.
+	case <-ctx.Done():
+	case <-due:
+	case <-w.changed:
+		changed = true
+		select {
+		case <-ctx.Done():
+		case <-due:
+		case <-time.After(afterChange):
+		}
+	}
+	select {
+	case <-w.changed: // It may have been ready together with due.
+		changed = true
 	default:
 	}
+	if changed {
+		w.readState()
+	}
+	return ctx.Err() == nil
+}
+
+func (w *Watcher) readState() {
 	w.state, w.addresses = w.cluster.State()
 	w.addresses = w.addresses[:min(len(w.addresses), MaxAddresses)]
 }
@@ -149,6 +165,8 @@ func (w *Watcher) readState() {
 // forget deletes all that the Watcher has seen.
 func (w *Watcher) forget() {
 	w.kernel = map[netip.Addr]*kernelHistory{}
+	w.public, w.targets = nil, nil
+	w.histories, w.looks = map[destination]*probeHistory{}, map[netip.Addr]*clientLook{}
 }
 
 // runRound gathers the facts once and reports them. It returns whether the next round should follow quickly.
@@ -159,8 +177,15 @@ func (w *Watcher) runRound(ctx context.Context) (hurry bool) {
 		return false
 	}
 	var facts fsm.Outside
+	w.updateLooks(time.Now())
+	w.probe(ctx, time.Now())
+	hurry = w.addProbeResults(&facts)
 	if w.isBalancer() {
-		hurry = w.askKernel(&facts, time.Now())
+		now := time.Now() // The probes may have waited.
+		w.describeSelf(&facts)
+		faultPending := w.askKernel(&facts, now)
+		looking := w.addVisits(&facts, now)
+		hurry = hurry || faultPending || looking
 	}
 	if ctx.Err() == nil {
 		w.cluster.Report(&facts)

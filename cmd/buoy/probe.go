@@ -8,14 +8,17 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/buoy-lb/buoy/assigner/clouds"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/cmd/buoy/probe"
+	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/textfile"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -24,6 +27,7 @@ import (
 const (
 	maxProbeRounds = 100
 	probePatience  = 30 * time.Second // for the effects of a move
+	locateTimeout  = 3 * time.Second
 	daemonTimeout  = 2 * time.Second
 )
 
@@ -35,7 +39,8 @@ func newProbeCommand(g *globals) *cobra.Command {
 		Long: `Measure what the clouds do not document: how long it takes from the request to move a reserved
 IP until it is accepted, completed, shown by the API and by the metadata service, and until the
 new holder answers; what the API shows and refuses meanwhile; and, from a third machine, what
-happens to connections that are open.
+happens to connections that are open. On one of the two machines, it also tries the probes by
+which the daemon finds out whether clients reach the holder.
 
 IT MOVES A LIVE ADDRESS back and forth between two machines, which can interrupt the service.
 Both machines should serve --url, with different answers if the first answer is to be measured.
@@ -117,6 +122,7 @@ func (o *probeCommand) run(cmd *cobra.Command, daemon *api.Local) (err error) {
 	o.Between, o.Patience = [2]int(o.between), probePatience
 	o.UserAgent, o.Version = "buoy/"+version+" (probe)", version
 	o.Progress = func(format string, args ...any) { output.Progress(cmd.ErrOrStderr(), format, args...) }
+	o.Locate = o.locate
 	p, err := probe.New(o.Options)
 	if err != nil {
 		return &usageError{cmd.CommandPath(), err}
@@ -140,6 +146,33 @@ func (o *probeCommand) run(cmd *cobra.Command, daemon *api.Local) (err error) {
 		return cmp.Or(err, output.JSON(cmd.OutOrStdout(), report))
 	}
 	return cmp.Or(err, report.Print(cmd.OutOrStdout(), output.Entry))
+}
+
+// locate asks the metadata service on which machine the probe runs.
+func (o *probeCommand) locate(ctx context.Context) (here probe.Machine, err error) {
+	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
+	defer cancel()
+	c := &config.Config{FloatingIPs: []netip.Addr{o.IP}, Provider: config.Provider{Kind: o.Cloud, Cloud: &config.Cloud{MetadataURL: o.MetadataURL}}}
+	provider, err := wiring.Metadata(c.Provider)
+	if err != nil {
+		return here, err
+	}
+	id, err := provider.Self(ctx)
+	if err != nil {
+		return here, err
+	}
+	arrival, err := wiring.Arrival(ctx, c)
+	if err != nil {
+		return here, err
+	}
+	for _, at := range wiring.ResolveAPI(ctx, o.APIURL) {
+		if at.Addr().Is4() == o.IP.Is4() {
+			here.API = at
+		}
+	}
+	here.Arrival = arrival[0]
+	here.ID, err = strconv.Atoi(id)
+	return here, err
 }
 
 // access returns the API's token and URL.

@@ -140,3 +140,17 @@ tests:
               summary: The token of lb1, cluster web, has 3% of its hourly API requests left
               description: buoy saves them for claims, so it notices later if the address is moved away. Give each node its own token.
               runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/errors.md#the-address-and-the-cloud
+
+  # lb2's firewall is wrong for two minutes, and later for good.
+  - name: clients would not reach a standby
+    interval: 1m
+    input_series:
+      - {series: 'buoy_member_publicly_reachable{cluster="web",node="lb1",member="lb1"}', values: '1x40'}
+      - {series: 'buoy_member_publicly_reachable{cluster="web",node="lb1",member="lb2"}', values: '1x5 0x1 1x10 0x20'}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertname="BuoyMemberPubliclyUnreachable",alertstate="firing"}[20m])
+        eval_time: 20m
+        exp_samples: []
+      - expr: count by (member) (ALERTS{alertname="BuoyMemberPubliclyUnreachable",alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{member="lb2"}', value: 1}]

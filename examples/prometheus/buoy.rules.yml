@@ -49,6 +49,16 @@ groups:
           description: Each move cuts some connections. "buoy history" says why. Drain the member that keeps failing until it is repaired.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/errors.md#who-leads
 
+      # If clients do not reach the holder, BuoyAddressNotHeld fires too.
+      - alert: BuoyMemberPubliclyUnreachable
+        expr: max by (cluster, member) (buoy_member_publicly_reachable) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Clients would not reach {{ $labels.member }} of cluster {{ $labels.cluster }}"
+          description: It gets the address only if no other balancer can have it. "buoy status" says why. Repair its public network or its firewall.
+          runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/outside.md#what-the-status-says
+
       - alert: BuoyMemberDown
         expr: max by (cluster, member) (buoy_member_reachable) == 0 unless max by (cluster, member) (buoy_member_off) == 1
         for: 5m

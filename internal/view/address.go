@@ -44,6 +44,8 @@ type Address struct {
 	Pinned *Pin `json:"pinned"`
 	// CutOff says why clients do not reach the holder; it is empty if they do, as far as is known.
 	CutOff string `json:"cut_off,omitempty"`
+	// WorkingProbes are the kinds of probes from outside that have worked for this address, so that their silence counts.
+	WorkingProbes []fsm.ProbeKind `json:"working_probes,omitempty"`
 
 	// What follows stays in the process that has made the Status.
 

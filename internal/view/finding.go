@@ -37,6 +37,7 @@ const (
 	// About the way of clients.
 	ClientsCutOff       Code = "clients_cut_off"      // Member has Address, and its clients do not reach it
 	PubliclyUnreachable Code = "publicly_unreachable" // clients would not reach Member
+	ConnectionsLost     Code = "connections_lost"     // Member loses probes that another balancer does not lose
 
 	// About the machine of Member.
 	Disk        Code = "disk"        // it is full

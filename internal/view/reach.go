@@ -14,7 +14,13 @@ func (s *Status) AddReach(addresses []fsm.Address) {
 	for i, a := range addresses {
 		ip := &s.Addresses[i]
 		ip.Reach = a.Reach
-		if holder, _ := s.Member(ip.Holder); holder.RaftID == a.Holder { // otherwise the cloud has shown it elsewhere
+		for _, p := range a.Reach.Proofs {
+			if p.Member != "" && !slices.Contains(ip.WorkingProbes, p.Kind) {
+				ip.WorkingProbes = append(ip.WorkingProbes, p.Kind)
+			}
+		}
+		slices.Sort(ip.WorkingProbes)
+		if holder, _ := s.Member(ip.Holder); holder.RaftID == a.Holder || a.Moving { // otherwise the cloud has shown it elsewhere
 			ip.CutOff = a.Reach.CutOff
 		}
 		for j := range s.Members {
@@ -29,8 +35,13 @@ func (m *Member) addStanding(standing fsm.Standing, ip Address) {
 	if ip.Holder == m.ID {
 		m.PublicFault = cmp.Or(m.PublicFault, ip.CutOff)
 	}
-	if m.PublicFault != "" {
+	m.FaultByKernel = m.FaultByKernel || standing.ByKernel
+	m.LosesProbesAt = cmp.Or(m.LosesProbesAt, standing.Lossy)
+	switch {
+	case m.PublicFault != "":
 		m.PubliclyReachable = new(false)
+	case standing.Answers:
+		m.PubliclyReachable = new(true)
 	}
 }
 
@@ -40,8 +51,13 @@ func (s Status) clientsCutOff(ip Address, holder Member) Finding {
 	remedy := repairPublicSide(holder)
 	otherIsReached := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible && m.ID != holder.ID && m.PublicFault == "" })
 	switch {
+	case ip.Moving != nil || ip.State == AddressClaiming:
+		remedy = ""
 	case !otherIsReached:
 		fact += ". They would reach no other balancer either"
+	case !ip.Reach.MoveMayHelp:
+		fact += ". The fault seems to follow the address, so it stays"
+		remedy = "see whether the cloud has blocked the address; if not, try \"buoy transfer\", or unassign the address in the cloud's console and assign it again"
 	case !ip.Reach.Enforced:
 		fact += ". It stays there, because a balancer runs an older build or has outside: false"
 		remedy += ", or move the address with \"buoy transfer\""
@@ -53,16 +69,33 @@ func (s Status) clientsCutOff(ip Address, holder Member) Finding {
 
 // repairPublicSide returns what to do about a balancer that clients do not reach.
 func repairPublicSide(m Member) string {
-	return fmt.Sprintf("repair the public network of %s: \"ip address\" and \"ip route\" there show what is missing", m.ID)
+	if m.FaultByKernel {
+		return fmt.Sprintf("repair the public network of %s: \"ip address\" and \"ip route\" there show what is missing", m.ID)
+	}
+	return fmt.Sprintf("check the firewall on %s, the cloud's firewall for it, and its public network", m.ID)
 }
 
 // ofReach returns the warnings about balancers that clients would not reach. A holder that is cut off has a worse finding.
 func (s Status) ofReach() (found []Finding) {
 	for _, m := range s.Members {
 		cutOff := slices.ContainsFunc(s.Addresses, func(ip Address) bool { return ip.Holder == m.ID && ip.CutOff != "" })
-		if m.PublicFault != "" && !cutOff {
+		switch {
+		case cutOff:
+			continue
+		case m.PublicFault != "":
 			fact := fmt.Sprintf("clients would not reach %s: %s", m.ID, m.PublicFault)
 			found = append(found, Warning(fact, repairPublicSide(m)).About(PubliclyUnreachable, m.ID))
+		case m.LosesProbesAt != "":
+			fact := fmt.Sprintf("connections to %s at %s get lost, and connections to another balancer do not", m.ID, m.LosesProbesAt)
+			found = append(found, Warning(fact, "compare their firewalls and their load").About(ConnectionsLost, m.ID))
+		}
+	}
+	for _, ip := range s.Addresses {
+		if ip.Reach.Suspected != "" {
+			fact := fmt.Sprintf("clients may not reach %s on %s: %s, and buoy cannot see the connections of a balancer in a container",
+				ip.IP, ip.Holder, ip.Reach.Suspected)
+			remedy := "try the site from outside, and if it does not answer, move the address with \"buoy transfer\""
+			found = append(found, Warning(fact, remedy).About(PubliclyUnreachable, ip.Holder))
 		}
 	}
 	return found

@@ -90,6 +90,9 @@ func (m Member) ChecksText() string {
 		}
 		checks = append(checks, text)
 	}
+	if m.PublicFault != "" {
+		checks = append(checks, "clients do NOT reach it")
+	}
 	switch text := strings.Join(checks, ", "); {
 	case text == "" || m.Off:
 		return "-"

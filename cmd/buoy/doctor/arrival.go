@@ -15,9 +15,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
-	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/network"
-	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // arrival checks that the load balancer listens on the clients' ports: where the cloud delivers the packets for each
@@ -82,11 +80,10 @@ func (d *doctor) arrivalOf(ctx context.Context, ip netip.Addr) []Finding {
 	}
 	switch {
 	case local == ip && !network.IsOwn(ip):
-		missing := problem(check, fmt.Sprintf("systemctl enable --now buoy-address@%s", ip),
-			"%s is on no interface of this machine, which needs it at all times", ip)
-		return append([]Finding{missing}, d.outside(ip)...)
+		return []Finding{problem(check, fmt.Sprintf("systemctl enable --now buoy-address@%s", ip),
+			"%s is on no interface of this machine, which needs it at all times", ip)}
 	case local == ip:
-		return append(d.frontends(ctx, ip, local), d.outside(ip)...)
+		return d.frontends(ctx, ip, local)
 	case anchor && !network.IsOwn(local):
 		return []Finding{problem(check, fmt.Sprintf("ip address add %s/16 dev eth0; repeat this at each boot", local),
 			"packets to %s arrive at the anchor address %s, which is on no interface of this machine", ip, local)}
@@ -151,17 +148,6 @@ func (d *doctor) certificate(ctx context.Context) []Finding {
 		f.State = Warning
 	}
 	return []Finding{f}
-}
-
-// outside returns a finding if no member can test whether ip, which each balancer carries itself, answers: a machine
-// reaches itself under its own address.
-func (d *doctor) outside(ip netip.Addr) []Finding {
-	status, _ := d.status()
-	if slices.ContainsFunc(status.Members, func(m view.Member) bool { return m.Role == fsm.RoleWitness }) {
-		return nil
-	}
-	return []Finding{skipped("arrival",
-		fmt.Sprintf("whether %s answers from outside is not tested: that needs a member without the address, such as a witness", ip))}
 }
 
 // serves reports whether any check of this node's service has passed.

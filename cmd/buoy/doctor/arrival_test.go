@@ -128,24 +128,6 @@ func TestArrivalOfOtherBalancers(t *testing.T) {
 	d.wantArrival(t)
 }
 
-// TestArrivalFromOutside: each balancer carries the address itself, so that only a witness could test it.
-func TestArrivalFromOutside(t *testing.T) {
-	balancer, witness := view.Member{ID: "lb1", Role: "balancer"}, view.Member{ID: "w1", Role: "witness"}
-	for want, members := range map[string][]view.Member{
-		"skipped whether ::1 answers from outside is not tested": {balancer}, "": {balancer, witness},
-	} {
-		const ports = "warning the ports on which clients connect are not known"
-		d := arrivalDoctor(t, dotest.Droplet{}, members...)
-		d.Config.FloatingIPs = []netip.Addr{netip.IPv6Loopback()}
-		d.Config.Ports = nil
-		if want == "" {
-			d.wantArrival(t, ports)
-		} else {
-			d.wantArrival(t, ports, want)
-		}
-	}
-}
-
 // TestWrongPrivateAddress: HAProxy must not be bound to an address that this machine does not have. Nothing is sent there.
 func TestWrongPrivateAddress(t *testing.T) {
 	d := arrivalDoctor(t, dotest.Droplet{AnchorIPv4: netip.MustParseAddr("127.0.0.1")})

@@ -130,6 +130,7 @@ func (d *doctor) examinations() []examination {
 		{"clock", d.clock},
 		{"checks", func(context.Context) []Finding { return d.checks() }},
 		{"arrival", d.arrival},
+		{"outside", d.outside},
 		{"certificate", d.certificate},
 		{"bridge", d.bridge},
 		{"members", d.members},

@@ -34,6 +34,8 @@ type Options struct {
 	Patience    time.Duration // how long to wait for the effects of a move
 	Version     string
 	Progress    func(format string, args ...any)
+	// Locate returns the machine on which the probe runs; an error if that is not in the cloud.
+	Locate func(context.Context) (Machine, error)
 }
 
 // Probe is one run. Not safe for concurrent use.
@@ -130,12 +132,14 @@ func (p *Probe) measure(ctx context.Context) error {
 	if err := p.assignToHolder(ctx); err != nil {
 		return err
 	}
+	ways := p.prepareWays(ctx)
 	for round := range p.o.Rounds {
 		for _, to := range []int{p.other(home), home} {
 			p.o.Progress("round %d of %d: moving %s to %s", round+1, p.o.Rounds, p.o.IP, p.named(to))
 			if err := p.move(ctx, to); err != nil {
 				return fmt.Errorf("round %d, to %s: %w", round+1, p.named(to), err)
 			}
+			ways.measure(ctx, to, &p.report.Ways)
 		}
 	}
 	return nil

@@ -33,6 +33,7 @@ type Report struct {
 	SameHolder *Answer `json:"same_holder"`
 	Second     *Answer `json:"second_while_moving"`
 	Limits     Limits  `json:"rate_limit"`
+	Ways       Ways    `json:"outside"`
 
 	machine string // the cloud's word for it
 }
@@ -176,6 +177,8 @@ func (r *Report) findings() [][2]string {
 		{"through the address", r.serviceText()},
 		{"open connections", r.heldText()},
 		{"metadata", r.metadataText()},
+		{"from a neighbour to it", r.Ways.ToNeighbour.String()},
+		{"from it to the API", r.Ways.ToAPI.String()},
 		{"requests to the API", fmt.Sprintf("%d; limit %d, remaining %d, oldest expires in %s; refused with 429: %d",
 			r.Limits.Requests, r.Limits.Limit, r.Limits.Remaining, cmp.Or(r.Limits.ResetIn, "?"), r.Limits.Refused)},
 		{fmt.Sprintf(back, r.machine, r.Home)},

@@ -12,17 +12,17 @@ import (
 )
 
 func TestFindCloud(t *testing.T) {
-	private := netip.MustParseAddr("10.0.0.2")
+	private, public := netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("192.0.2.1")
 	digitalocean, hetzner := dotest.New(dotest.Options{}), hetznertest.New()
 	defer digitalocean.Close()
-	digitalocean.AddDroplet(dotest.Droplet{ID: 101, Name: "lb1", Region: "nyc3", PrivateIPv4: private})
+	digitalocean.AddDroplet(dotest.Droplet{ID: 101, Name: "lb1", Region: "nyc3", PrivateIPv4: private, PublicIPv4: public})
 	hetzner.AddServer(4711, private)
 	for name, c := range map[string]struct {
 		service http.Handler
 		cloud   string
 		place   assigner.Place
 	}{
-		"DigitalOcean":     {digitalocean.Metadata(101), "digitalocean", assigner.Place{Instance: "101", Name: "lb1", Region: "nyc3", Private: private}},
+		"DigitalOcean":     {digitalocean.Metadata(101), "digitalocean", assigner.Place{Instance: "101", Name: "lb1", Region: "nyc3", Private: private, Public: public}},
 		"Hetzner":          {hetzner.Metadata(4711), "hetzner", assigner.Place{Instance: "4711", Name: "server-4711", Region: "eu-central", Private: private}},
 		"another cloud":    {http.NotFoundHandler(), "", assigner.Place{}},
 		"it lists folders": {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("1.0\nlatest\n")) }), "", assigner.Place{}},

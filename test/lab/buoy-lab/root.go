@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/buoy-lb/buoy/test/lab"
 	"github.com/buoy-lb/buoy/test/lab/checker"
+	"github.com/buoy-lb/buoy/test/lab/public"
 	"github.com/buoy-lb/buoy/test/lab/report"
 )
 
@@ -34,7 +36,7 @@ func root() *cobra.Command {
 	c.PersistentFlags().StringVar(&f.root, "root", ".", "folder of buoy's source, to build variants from")
 	c.PersistentFlags().Uint64Var(&f.seed, "seed", 0, "random seed (0: from the clock)")
 	c.PersistentFlags().StringVar(&f.keep, "keep", "lab-failures", "folder for the record of a run that fails")
-	c.AddCommand(runCommand(f), chaosCommand(f), mutantsCommand(f), benchCommand(f), outagesCommand(f), reportCommand(), listCommand(), checkCommand(), clientCommand(), spinCommand(), holdCommand())
+	c.AddCommand(runCommand(f), chaosCommand(f), mutantsCommand(f), benchCommand(f), outagesCommand(f), outsideCommand(f), reportCommand(), listCommand(), checkCommand(), clientCommand(), spinCommand(), holdCommand())
 	return c
 }
 
@@ -115,6 +117,10 @@ func listCommand() *cobra.Command {
 		Run: func(cmd *cobra.Command, _ []string) {
 			for _, f := range lab.Faults() {
 				fmt.Fprintf(cmd.OutOrStdout(), "%-20s %s\n", f.Key, f.Title)
+			}
+			fmt.Fprintln(cmd.OutOrStdout(), "\nOn the public side, for the command outside:")
+			for _, p := range public.Plays() {
+				fmt.Fprintf(cmd.OutOrStdout(), "%-26s %s\n", p.Key, p.Title)
 			}
 		},
 	}
@@ -210,6 +216,23 @@ func outagesCommand(f *flags) *cobra.Command {
 		},
 	}
 	c.Flags().IntVar(&o.Trials, "trials", 10, "trials of each fault, system and cloud")
+	c.Flags().StringVar(&o.Docs, "docs", "docs", "folder of benchmarks.md")
+	c.Flags().StringVar(&o.Version, "buoy-version", "", "what to call the daemon under test")
+	return c
+}
+
+func outsideCommand(f *flags) *cobra.Command {
+	o := lab.Outside{}
+	c := &cobra.Command{
+		Use: "outside [PLAY...]", Short: "Break the way of clients, beside keepalived, and judge the result",
+		Example: "  buoy-lab outside cable ban",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Plays = args
+			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Outside(ctx, o) })
+		},
+	}
+	c.Flags().BoolVar(&o.Short, "short", false, "only a few plays")
+	c.Flags().IntVar(&o.AtOnce, "at-once", 6*runtime.NumCPU(), "how many sites run at a time")
 	c.Flags().StringVar(&o.Docs, "docs", "docs", "folder of benchmarks.md")
 	c.Flags().StringVar(&o.Version, "buoy-version", "", "what to call the daemon under test")
 	return c

@@ -16,7 +16,7 @@ func Mutants() []Variant {
 // builds nothing.
 func Check(root string) error {
 	var edits []Edit
-	for _, v := range Mutants() {
+	for _, v := range append(Mutants(), ReachMutants()...) {
 		edits = append(edits, v.Edits...)
 	}
 	_, err := edit(root, edits)

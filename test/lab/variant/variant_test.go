@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,7 +15,7 @@ const root = "../../.."
 // TestEveryVariantFitsTheSource builds nothing, so a mutant that no longer applies shows at once.
 func TestEveryVariantFitsTheSource(t *testing.T) {
 	names, used := map[string]bool{}, map[string]bool{}
-	for _, v := range append(Mutants(), SteppedClock(), Next()) {
+	for _, v := range slices.Concat(Mutants(), ReachMutants(), []Variant{SteppedClock(), Next()}) {
 		if names[v.Name] || v.Name == "" || v.Breaks == "" || v.Scene == "" {
 			t.Errorf("incomplete, or its name is taken: %+v", v)
 		}

@@ -1,0 +1,72 @@
+package outside
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// describeSelf adds to facts where the other members can probe this balancer, and where they will be refused.
+func (w *Watcher) describeSelf(facts *fsm.Outside) {
+	var public []netip.Addr
+	for _, ip := range w.addresses {
+		if slices.ContainsFunc(public, sameFamilyAs(ip)) {
+			continue
+		}
+		if own := w.findPublicAddress(ip); own.IsValid() {
+			public = append(public, own)
+		}
+	}
+	w.public = public
+	facts.Public, facts.Ports = public, w.cluster.Ports()
+	addClosed := func(named, local netip.Addr) {
+		for _, port := range facts.Ports {
+			if _, listening, err := w.network.Queue(netip.AddrPortFrom(local, port)); err == nil && !listening {
+				facts.Closed = append(facts.Closed, netip.AddrPortFrom(named, port))
+			}
+		}
+	}
+	for _, ip := range public {
+		addClosed(ip, ip)
+	}
+	for _, ip := range w.addresses {
+		if arrival, known := w.location.Load().Arrival[ip]; known {
+			addClosed(ip, arrival)
+		}
+	}
+}
+
+// findPublicAddress returns this machine's own address on the side of the clients of ip; the zero Addr if it has none.
+//
+// An address stays in use when it is lost, or when the default route moves to a private interface. Its probes must then fail.
+func (w *Watcher) findPublicAddress(ip netip.Addr) netip.Addr {
+	location := w.location.Load()
+	var before netip.Addr
+	if i := slices.IndexFunc(w.public, sameFamilyAs(ip)); i >= 0 {
+		before = w.public[i]
+	}
+	if i := slices.IndexFunc(location.Public, sameFamilyAs(ip)); i >= 0 {
+		if named := location.Public[i]; named == before || w.isLocal(named) {
+			return named
+		}
+	}
+	if len(location.Arrival) == 0 || before.IsValid() && w.isLocal(before) {
+		return before
+	}
+	// The route may start at an anchor address or a floating IP, which is not the machine's own.
+	route, _ := w.network.Route(netip.Addr{}, anyClientOf(ip))
+	for floating, arrival := range location.Arrival {
+		if route.Source == floating || route.Source == arrival {
+			return before
+		}
+	}
+	if !route.Source.IsGlobalUnicast() || before.IsValid() && route.Source.IsPrivate() && !before.IsPrivate() {
+		return before
+	}
+	return route.Source
+}
+
+func sameFamilyAs(ip netip.Addr) func(netip.Addr) bool {
+	return func(other netip.Addr) bool { return other.Is4() == ip.Is4() }
+}

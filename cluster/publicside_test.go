@@ -1,0 +1,162 @@
+package cluster
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/cluster/outside"
+	"github.com/buoy-lb/buoy/internal/network"
+)
+
+var (
+	testAnchor = netip.MustParseAddr("10.17.0.5")
+	testAPI    = netip.MustParseAddrPort("198.51.100.53:443")
+)
+
+// publicFault is what is wrong with the public side of one machine.
+type publicFault string
+
+const (
+	publicWorks   publicFault = ""
+	noRoute       publicFault = "no route"
+	cablePulled   publicFault = "cable pulled"
+	firewallShut  publicFault = "firewall shut"  // to all new connections
+	membersBanned publicFault = "members banned" // clients get in
+)
+
+// publicSide is the internet of a world: the way of clients, of the members' probes, and to the API. It translates the floating
+// IP to the holder's anchor address.
+type publicSide struct {
+	w *world
+
+	mu         sync.Mutex
+	faults     map[string]publicFault // by node
+	nullRouted bool                   // the floating IP
+	apiDown    bool
+	noClients  bool
+	arrivals   uint64                        // of clients
+	sent       map[[2]string][]time.Duration // when a node has probed an address
+}
+
+// threeWithPublicSide is three balancers of equal priority that watch the way of clients. lb1 has the address, and lb3 is
+// the next. prepare may be nil.
+func threeWithPublicSide(t *testing.T, prepare func(*publicSide), body func(t *testing.T, w *world, p *publicSide)) {
+	t.Helper()
+	bubble(t, func(t *testing.T, w *world) {
+		p := &publicSide{w: w, faults: map[string]publicFault{}, sent: map[[2]string][]time.Duration{}}
+		if prepare != nil {
+			prepare(p)
+		}
+		for _, name := range []string{"lb1", "lb2", "lb3"} {
+			w.add(name, 100, func(n *testNode) { n.outside, n.member.RestartGrace = p.optionsOf(name), 10*time.Second })
+		}
+		w.form("lb1", "lb2", "lb3")
+		w.settles("lb1", 10*time.Second)
+		time.Sleep(15 * time.Second) // for the probes to become steady
+		body(t, w, p)
+	})
+}
+
+func (p *publicSide) optionsOf(name string) *outside.Options {
+	return &outside.Options{
+		Network: publicNetwork{p, name}, Settings: outside.Settings{Enabled: true},
+		Locate: func(context.Context) outside.Location {
+			return outside.Location{Arrival: map[netip.Addr]netip.Addr{testIP: testAnchor}, API: []netip.AddrPort{testAPI}}
+		},
+	}
+}
+
+// change calls do with the lock held.
+func (p *publicSide) change(do func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	do()
+}
+
+func (p *publicSide) set(name string, f publicFault) { p.change(func() { p.faults[name] = f }) }
+
+// serves reports whether clients reach the floating IP.
+func (p *publicSide) serves() bool {
+	holder := p.w.cloud.holder()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.nullRouted && (p.faults[holder] == publicWorks || p.faults[holder] == membersBanned)
+}
+
+// publicAddressOf returns 192.0.2.1 for lb1, and so on.
+func publicAddressOf(name string) netip.Addr {
+	return netip.AddrFrom4([4]byte{192, 0, 2, name[2] - '0'})
+}
+
+// publicNetwork is the public side as one node sees it.
+type publicNetwork struct {
+	*publicSide
+	name string
+}
+
+// canSend reports whether the node's packets leave it. The caller has the lock.
+func (n publicNetwork) canSend() bool {
+	return n.faults[n.name] != noRoute && n.faults[n.name] != cablePulled
+}
+
+func (n publicNetwork) Route(_, to netip.Addr) (network.Route, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case to == testAnchor || to == publicAddressOf(n.name):
+		return network.Route{Local: true}, nil
+	case n.faults[n.name] == noRoute:
+		return network.Route{}, network.ErrNoRoute
+	}
+	return network.Route{Source: publicAddressOf(n.name), Interface: "eth0", Carrier: true}, nil
+}
+
+func (publicNetwork) Queue(netip.AddrPort) (waiting int, listening bool, err error) {
+	return 0, true, nil
+}
+
+func (n publicNetwork) HalfOpen(ctx context.Context, addresses []netip.AddrPort) []error {
+	holder, errs, anyLost := n.w.cloud.holder(), make([]error, len(addresses)), false
+	n.change(func() {
+		for i, at := range addresses {
+			way := [2]string{n.name, at.String()}
+			n.sent[way] = append(n.sent[way], time.Since(n.w.start))
+			target := "lb" + string('0'+at.Addr().As4()[3])
+			if at.Addr() == testIP {
+				target = holder
+			}
+			if !n.canSend() || n.faults[target] != publicWorks || at.Addr() == testIP && n.nullRouted {
+				errs[i], anyLost = context.DeadlineExceeded, true
+			}
+		}
+	})
+	if anyLost {
+		<-ctx.Done()
+	}
+	return errs
+}
+
+func (n publicNetwork) Connect(ctx context.Context, from netip.Addr, _ netip.AddrPort) error {
+	works := n.w.cloud.holder() == n.name || from != testAnchor
+	n.change(func() { works = works && n.canSend() && !n.apiDown && (from != testAnchor || !n.nullRouted) })
+	if works {
+		return nil
+	}
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// Clients returns an old connection that lives on and, if clients reach the node, a new one.
+func (n publicNetwork) Clients(netip.Addr, []uint16, int) (map[uint64]bool, error) {
+	reached, connections := n.serves() && n.w.cloud.holder() == n.name, map[uint64]bool{0: true}
+	n.change(func() {
+		if reached && !n.noClients {
+			n.arrivals++
+			connections[n.arrivals] = true
+		}
+	})
+	return connections, nil
+}

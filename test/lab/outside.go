@@ -1,0 +1,71 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/buoy-lb/buoy/test/lab/public"
+	"github.com/buoy-lb/buoy/test/lab/report"
+	"github.com/buoy-lb/buoy/test/lab/variant"
+)
+
+// releaseWithoutProbes is the last release that does not watch the way of clients.
+const releaseWithoutProbes = "18e01466"
+
+// Outside says what `make outside` plays.
+type Outside struct {
+	Plays   []string // none: all
+	Short   bool
+	AtOnce  int
+	Docs    string // folder of benchmarks.md
+	Version string // of buoy
+}
+
+// Outside plays faults on the way of clients. After a run of all plays, it writes the table into benchmarks.md.
+func (l *Lab) Outside(ctx context.Context, o Outside) error {
+	trials, err := public.Trials(o.Plays, o.Short)
+	if err != nil {
+		return usagef("%v", err)
+	}
+	dir, err := newDir()
+	if err != nil {
+		return err
+	}
+	defer removeDir(dir)
+	// The daemons' user may not be able to read the source's folder.
+	side := &public.Lab{Dir: dir, Binary: filepath.Join(dir, "buoy"), Older: filepath.Join(dir, "older"), AtOnce: o.AtOnce, Start: startOn, Say: l.say}
+	program, err := os.ReadFile(l.Binary)
+	if err == nil {
+		err = os.WriteFile(side.Binary, program, 0o755)
+	}
+	if err == nil && slices.ContainsFunc(trials, public.Trial.NeedsOlder) {
+		l.say("building the release %s", releaseWithoutProbes)
+		err = variant.BuildRelease(ctx, l.Root, releaseWithoutProbes, side.Older)
+	}
+	if err != nil {
+		return err
+	}
+	l.say("%d trials of about a minute, %d at a time", len(trials), o.AtOnce)
+	if err := side.Run(ctx, trials); err != nil || o.Short || len(o.Plays) > 0 {
+		return err
+	}
+	return publishOutside(o, trials)
+}
+
+func publishOutside(o Outside, trials []public.Trial) error {
+	file := filepath.Join(o.Docs, "benchmarks.md")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	table := fmt.Appendf(public.Table(trials), "\nMeasured on %s with buoy %s on %d cores, %d sites at a time, by `make outside`.\n",
+		time.Now().UTC().Format(time.DateOnly), o.Version, machine().Cores, o.AtOnce)
+	if text, err = report.Update(text, "outside", table); err != nil {
+		return err
+	}
+	return os.WriteFile(file, text, 0o644)
+}

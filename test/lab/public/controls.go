@@ -1,0 +1,69 @@
+package public
+
+import (
+	"time"
+
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// controls are things that operators do on purpose, and faults that are not the holder's. None may move the address or turn
+// the status red. Each is played with clients and without.
+func controls() (plays []Play) {
+	for _, p := range controlsWithClients() {
+		if p.networks == nil {
+			p.networks = clouds
+		}
+		quiet := p
+		quiet.Key, quiet.Title, quiet.setup.NoClients, quiet.short = p.Key+"-quiet", p.Title+", without clients", true, ""
+		if p.mayBeRed { // Without clients, nothing tells this control from a fault.
+			p.mayBeRed, quiet.spare, quiet.ends = false, 1, ""
+		}
+		plays = append(plays, p, quiet)
+	}
+	return plays
+}
+
+func controlsWithClients() []Play {
+	return []Play{
+		{Key: "rest", Title: "nothing", networks: all, fault: nothing, ends: view.HealthOK},
+		{Key: "netplan", Title: "no addresses for 1 s", ends: view.HealthOK, fault: func(s *site) {
+			s.lb(1).loseAddress()
+			s.lb(1).run("ip address flush dev eth0")
+			s.pause(time.Second)
+			s.lb(1).configurePublicSide()
+		}},
+		{Key: "cdn", Title: "only a CDN is allowed, from the start", before: allowOnlyCDN, fault: nothing, ends: view.HealthOK},
+		{Key: "cdn-later", Title: "only a CDN is allowed, later", fault: allowOnlyCDN, mayBeRed: true, ends: view.HealthOK},
+		{Key: "other-cable", Title: "another balancer's cable", fault: func(s *site) { s.lb(2).pullCable() }, ends: view.HealthWarning},
+		{
+			Key: "other-cable-witness", Title: "the other balancer's cable, with a private witness", setup: Setup{Witness: true},
+			fault: func(s *site) { s.lb(2).pullCable() }, ends: view.HealthWarning,
+		},
+		{Key: "no-egress", Title: "the holder may open no connection", fault: func(s *site) {
+			s.filter(s.lb(1).host, "output", "oif eth0 tcp flags & (syn | ack) == syn drop")
+		}},
+		{Key: "witness", Title: "a private witness", setup: Setup{Witness: true}, fault: nothing, ends: view.HealthOK},
+		{Key: "queue", Title: "a full queue", mayBeRed: true, fault: func(s *site) {
+			s.lb(1).tellHAProxy("set rate-limit connections global 10")
+			if !s.NoClients {
+				s.flood()
+			}
+		}},
+		{Key: "ban", Title: "a ban of the members", fault: banMembers, mayBeRed: true, short: DigitalOcean},
+		{Key: "ban-container", Title: "a ban of the members, HAProxy in a container", networks: onlyDO, setup: Setup{Container: true}, fault: banMembers, mayBeRed: true},
+		{Key: "ufw-limit", Title: "ufw limit", fault: nothing, before: func(s *site) {
+			s.firewallOnAll("ip saddr != " + clientIP + " meter ufw { ip saddr limit rate over 12/minute burst 6 packets } reject")
+		}},
+		{Key: "api", Title: "a dead API, which returns", fault: func(s *site) {
+			s.filter(s.internet, "input", "tcp dport 80 drop")
+			s.pause(18 * time.Second)
+			s.shell(s.internet, "nft delete table inet fault")
+		}},
+		{Key: "restarts", Title: "all daemons are restarted", fault: restartAll, ends: view.HealthOK},
+		{Key: "transfer", Title: "a transfer", networks: all, moves: 1, fault: func(s *site) { s.lb(1).buoy("transfer lb2") }, ends: view.HealthOK},
+		{
+			Key: "late-packets", Title: "packets follow a transfer 6 s late", moves: 1, ends: view.HealthOK,
+			prepare: func(s *site) { s.fabric.set("", 6*time.Second) }, fault: func(s *site) { s.lb(1).buoy("transfer lb2") },
+		},
+	}
+}

@@ -1,0 +1,101 @@
+package public
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// calmElections is how often the leader may change in a trial besides once for each move and for each restart.
+const calmElections = 3
+
+// watch counts the moves in t, and notes what the status says, until stop is called.
+func (s *site) watch(t *Trial) (stop func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	holder := s.holder()
+	first, _ := s.lb(2).status(ctx) // keepalived has none.
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for clock.Sleep(ctx, 200*time.Millisecond) == nil {
+			if now := s.holder(); now != 0 && now != holder {
+				holder, t.Moves = now, t.Moves+1
+			}
+		}
+	})
+	wg.Go(func() {
+		for !s.keepalived && clock.Sleep(ctx, time.Second/2) == nil {
+			status, err := s.lb(2).status(ctx)
+			if err != nil {
+				continue // The daemon is being restarted.
+			}
+			t.Ends, t.Problems, t.Elections = status.Health, status.Problems, int(status.Raft.Term-first.Raft.Term)
+			t.WasRed = t.WasRed || slices.ContainsFunc(status.Problems, func(f view.Finding) bool { return f.Code == view.ClientsCutOff })
+		}
+	})
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
+
+// holder returns the ID of the machine that has floatingIP; 0 if no single machine has it.
+func (s *site) holder() (id int) {
+	if s.network != Layer2 {
+		return s.cloud.holder(floatingIP)
+	}
+	for _, m := range s.balancers() {
+		var own []net.Addr
+		_ = m.host.Do(func() (err error) { // After an error it has no address.
+			own, err = net.InterfaceAddrs()
+			return err
+		})
+		if slices.ContainsFunc(own, func(a net.Addr) bool { return strings.HasPrefix(a.String(), floatingIP.String()+"/") }) {
+			if id != 0 {
+				return 0
+			}
+			id = m.id
+		}
+	}
+	return id
+}
+
+// judge returns what buoy has done wrong in t.
+func (t Trial) judge() error {
+	p := t.Play
+	within := p.within
+	if p.onlyByAPI && t.Network == Hetzner {
+		within = byAPI
+	}
+	if t.Network != Layer2 {
+		within += time.Duration(t.Moves) * MoveTime
+	}
+	isControl := p.within == 0 && p.ends != view.HealthDegraded && !p.mayBeRed
+	var wrong string
+	switch {
+	case t.Moves < p.moves || t.Moves > p.moves+p.spare:
+		wrong = fmt.Sprintf("want %d to %d moves", p.moves, p.moves+p.spare)
+	case p.within > 0 && (t.Lasts || t.Outage > within):
+		wrong = fmt.Sprintf("want clients served within %v", within)
+	case p.ends != "" && t.Ends != p.ends:
+		wrong = fmt.Sprintf("want the status %s", p.ends)
+	case isControl && t.WasRed:
+		wrong = "want no red at any time"
+	case p.ends == "" && t.Ends == view.HealthDegraded && !p.setup.NoClients:
+		wrong = "want no red at the end"
+	case t.Elections > t.Moves+calmElections:
+		wrong = fmt.Sprintf("want a calm leader, and got %d elections", t.Elections)
+	default:
+		return nil
+	}
+	for _, f := range t.Problems {
+		wrong += "\n      " + f.Text
+	}
+	return fmt.Errorf("%s; %s", t.cell(), wrong)
+}

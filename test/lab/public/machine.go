@@ -1,0 +1,181 @@
+package public
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/test/lab/wire"
+)
+
+// containerIP is the address of HAProxy if it runs in a container.
+const containerIP = "172.17.0.2"
+
+// machine is a balancer or a witness. eth0 is its public interface, and eth1 its private one.
+type machine struct {
+	*site
+	name    string
+	id      int
+	witness bool
+	folder  string
+
+	public, publicIPv6, anchor, private netip.Addr
+
+	host, container *wire.Host
+	haproxy, daemon *sandbox.Process
+}
+
+func (s *site) addMachine(number int) (err error) {
+	m := &machine{
+		site: s, name: fmt.Sprint("lb", number), id: firstID + number, witness: s.Witness && number == 3,
+		public:     netip.MustParseAddr(fmt.Sprint("203.0.113.10", number)),
+		publicIPv6: netip.MustParseAddr(fmt.Sprint("2001:db8:1::10", number)),
+		anchor:     netip.MustParseAddr(fmt.Sprint("10.17.0.10", number)),
+		private:    netip.MustParseAddr(fmt.Sprint("10.114.0.", number+1)),
+	}
+	s.machines = append(s.machines, m)
+	m.folder = filepath.Join(s.dir, m.name)
+	if err := os.Mkdir(m.folder, 0o755); err != nil {
+		return err
+	}
+	if err := os.Chown(m.folder, nobody, nobody); err != nil {
+		return err
+	}
+	if m.host, err = s.newHost(m.name); err != nil {
+		return err
+	}
+	if err := wire.Veth(s.router, "vpc-"+m.name, m.host, "eth1"); err != nil {
+		return err
+	}
+	s.shell(s.router, "ip link set vpc-%s master vpc", m.name)
+	m.run("ip address add %s/24 dev eth1; ip route add 169.254.169.254 via %s", m.private, privateRouter)
+	if m.witness {
+		return nil
+	}
+	if err := wire.Veth(s.router, "pub-"+m.name, m.host, "eth0"); err != nil {
+		return err
+	}
+	m.plugCable()
+	m.configurePublicSide()
+	if s.Container {
+		return m.addContainer()
+	}
+	return nil
+}
+
+// run runs commands of the shell on the machine.
+func (m *machine) run(format string, args ...any) { m.shell(m.host, format, args...) }
+
+// configurePublicSide gives eth0 its addresses and routes. In a cloud, the neighbours are behind the router too.
+func (m *machine) configurePublicSide() {
+	bits := 32
+	if m.network == Layer2 {
+		bits = 24
+	}
+	m.run("ip address replace %s/%d dev eth0; ip route replace default via %s dev eth0 onlink", m.public, bits, gateway)
+	switch {
+	case m.network == DigitalOcean:
+		m.run("ip address replace %s/16 dev eth0", m.anchor)
+	case m.network == Hetzner && !m.keepalived: // keepalived adds the address itself.
+		m.run("ip address replace %s/32 dev lo", floatingIP)
+	}
+	if m.IPv6 {
+		m.run(`ip address replace %s/128 dev eth0; ip -6 route replace default via %s dev eth0 onlink
+			ip address replace %s/128 dev lo preferred_lft 0`, m.publicIPv6, gatewayIPv6, floatingIPv6)
+	}
+}
+
+// addContainer makes a network namespace for HAProxy, and forwards the ports there as Docker does.
+func (m *machine) addContainer() (err error) {
+	if m.container, err = m.newHost(m.name + "-container"); err != nil {
+		return err
+	}
+	if err := wire.Veth(m.host, "docker0", m.container, "eth0"); err != nil {
+		return err
+	}
+	m.run(`ip address add 172.17.0.1/16 dev docker0
+		nft 'add table ip docker; add chain ip docker in { type nat hook prerouting priority -100; }
+		add rule ip docker in fib daddr type local tcp dport { 80, 443 } dnat to %s
+		add chain ip docker out { type nat hook postrouting priority 100; }; add rule ip docker out oif eth1 masquerade'`, containerIP)
+	m.shell(m.container, "ip address add %s/16 dev eth0; ip route add default via 172.17.0.1", containerIP)
+	return nil
+}
+
+func (m *machine) path(name string) string { return filepath.Join(m.folder, name) }
+
+// write makes a file that belongs to the daemon's user.
+func (m *machine) write(name string, mode os.FileMode, text string) {
+	err := os.WriteFile(m.path(name), []byte(text), mode)
+	if err == nil {
+		err = os.Chown(m.path(name), nobody, nobody)
+	}
+	if err != nil {
+		m.fail(err)
+	}
+}
+
+// withoutRoot returns a command that runs argv as nobody, with these capabilities.
+func withoutRoot(capabilities string, argv ...string) []string {
+	id := strconv.Itoa(nobody)
+	return append([]string{
+		"setpriv", "--reuid", id, "--regid", id, "--clear-groups", "--pdeathsig", "keep",
+		"--inh-caps", capabilities, "--ambient-caps", capabilities,
+	}, argv...)
+}
+
+// haproxyConfig has a short queue, which a flood can fill.
+const haproxyConfig = `global
+  stats socket %s/haproxy.sock mode 666 level admin
+  nbthread 1
+  maxconn 500
+
+defaults
+  mode http
+  timeout connect 1s
+  timeout client 60s
+  timeout server 5s
+
+frontend www
+  bind %s
+  backlog 16
+  monitor-uri /buoy-health
+  http-response set-header X-Served-By %s
+  default_backend app
+
+backend app
+  server app1 %s check inter 1s
+`
+
+func (m *machine) startHAProxy() {
+	binds := ":::80,:::443 v4v6"
+	if m.AnchorOnly {
+		arrival := m.arrival()
+		binds = fmt.Sprintf("%[1]s:80,%[1]s:443,%[2]s:80,%[2]s:443,127.0.0.1:80", arrival, m.private)
+	}
+	m.write("haproxy.cfg", 0o644, fmt.Sprintf(haproxyConfig, m.folder, binds, m.name, backend))
+	host := m.host
+	if m.Container {
+		host = m.container
+	}
+	m.haproxy = m.start(host, 0, m.path("haproxy.log"), nil, sandbox.FindHAProxy(), "-db", "-f", m.path("haproxy.cfg"))
+}
+
+// arrival returns the address of the machine at which the packets for floatingIP arrive.
+func (m *machine) arrival() netip.Addr {
+	if m.network == DigitalOcean {
+		return m.anchor
+	}
+	return floatingIP
+}
+
+// killGroup ends a process and its children.
+func killGroup(p *sandbox.Process) {
+	if p.Running() {
+		_ = syscall.Kill(-p.PID(), syscall.SIGKILL) // fails only if it has just ended
+	}
+	p.Kill()
+}
