@@ -8,8 +8,10 @@
 //	I0  one leader a term (a check of the model itself)
 //	I1  no two nodes have a valid ticket
 //	I2  no write leaves without one
-//	I3  the address moves only to a member that is eligible, as far as the leader knows
-//	I4  it leaves a healthy holder only for a member that outranks it, or on request
+//	I3  the address moves only to a member that is eligible, as far as the leader knows, and not to one
+//	    that has lost its public link while another has not
+//	I4  it leaves a healthy holder only for a member that outranks it, or on request; a holder
+//	    without its public link is not healthy
 //	I5  no write is for a member that is not fit at that moment
 //	I6  whatever has happened: once the world no longer changes, the address settles on
 //	    the best fit node of a majority, after at most two orders that no operator asked for;
@@ -37,7 +39,7 @@
 // (looks, probes and elections come when they like). An election is one step, by the vote
 // of one other, in a term newer than both have seen; so is the copying of a leader's log
 // with its answer. A log is what it says when applied, and how far it goes. Several addresses,
-// damping, preempt_delay, members that cannot write to the cloud, changes of membership, and tickets
+// the probes from outside, damping, preempt_delay, members that cannot write to the cloud, changes of membership, and tickets
 // queued across a change of leader are left out; drained and stopping are one with failed. Links are
 // cut both ways.
 package model

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -41,6 +42,10 @@ func judge(v fsm.View, p fsm.Placement) string {
 		return "I7: a decision without a reason"
 	case moves && !able(target):
 		return "I3: a move to a member that is not eligible"
+	case moves && lostClients(target) && slices.ContainsFunc(v.Members, serves):
+		return "I3: a move to a member that clients do not reach, while they reach another one"
+	case moves && able(holder) && lostClients(holder) && serves(target):
+		return ""
 	case moves && able(holder) && target.Report.Priority <= holder.Report.Priority:
 		return "I4: the address leaves a healthy holder for one that does not outrank it"
 	}
@@ -63,11 +68,17 @@ func able(c fsm.Candidate) bool {
 		c.Member.Role == fsm.RoleBalancer && c.Voter && c.Reachable && c.CaughtUp
 }
 
+// lostClients says that the kernel of c has lost the way of clients.
+func lostClients(c fsm.Candidate) bool { return c.Report != nil && len(c.Report.Outside.Faults) > 0 }
+
+// serves says that c is eligible, and that clients reach it.
+func serves(c fsm.Candidate) bool { return able(c) && !lostClients(c) }
+
 // fit says that i can really hold the address.
 func (c *cluster) fit(s *state, i uint8) bool {
 	n := s.node[i]
 	witness := c.witness && i == 2
-	return n.up && (n.health == good || n.health == degraded) && !witness
+	return n.up && (n.health == good || n.health == degraded || n.health == unreachable) && !witness
 }
 
 // atRest says what is wrong with a state that no longer changes: the address is not on the best fit
@@ -97,6 +108,9 @@ func (c *cluster) atRest(s state) string {
 // better says that i takes over from h, which is fit and has the address.
 func (c *cluster) better(s *state, i, h uint8) bool {
 	a, b := s.node[i].health, s.node[h].health
+	if a == unreachable || b == unreachable {
+		return a != unreachable
+	}
 	if c.effective(i, a) <= c.effective(h, b) {
 		return false
 	}

@@ -21,6 +21,7 @@ const (
 	oldReports
 	noTermGuard
 	neverHandsOver
+	ignoresClients
 )
 
 // cluster is what stays the same in one search: the configuration, and the seeded bug.
@@ -28,7 +29,9 @@ type cluster struct {
 	priority  [nodes]int
 	noPreempt bool // of lb1
 	witness   bool // lb3
-	mutant    mutant
+	// publicFaults lets the nodes lose their public links.
+	publicFaults bool
+	mutant       mutant
 	// decided remembers fsm.Place, which is pure, by all that its view is made of.
 	decided map[sight]verdict
 }

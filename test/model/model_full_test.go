@@ -49,6 +49,7 @@ func TestSimRules(t *testing.T) {
 		{"all 100", cluster{priority: equals}},
 		{"150 without preempt, 100, 50", cluster{priority: ranks, noPreempt: true}},
 		{"150, 100, a witness", cluster{priority: ranks, witness: true}},
+		{"150, 100, 100, and public links fail", cluster{priority: [nodes]int{150, 100, 100}, publicFaults: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			g, v := search(&c.cluster, depth, start(faults), armed(faults), cold(max(faults, 1)-1))
@@ -81,6 +82,7 @@ func TestSimSeededBugs(t *testing.T) {
 		{"the target is not asked again before the write", "I5", start(2), 7, cluster{priority: ranks, mutant: oldTarget}},
 		{"leadership does not follow the address", "I6: lb3 has the address", start(1), 2, cluster{priority: equals, mutant: neverHandsOver}},
 		{"no leader learns that another is degraded", "I6: it never", start(1), 1, cluster{priority: ranks, mutant: oldReports}},
+		{"a lost public link moves nothing", "I6: it stays", start(1), 1, cluster{priority: equals, publicFaults: true, mutant: ignoresClients}},
 		{"a fast campaign has no term guard", "I8", start(1), 4, cluster{priority: ranks, mutant: noTermGuard}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -25,7 +25,8 @@ const (
 	unknown
 	good
 	degraded
-	faulty // also: drained, stopping
+	faulty      // also: drained, stopping
+	unreachable // it works, but its kernel has lost the way of clients
 )
 
 // phase is how far the leader's one order has come.

@@ -40,7 +40,7 @@ func (c *cluster) decide(s *state, i uint8) verdict {
 	}
 	v, ok := c.decided[key]
 	if !ok {
-		view := c.view(key)
+		view := fsm.JudgeReach(c.view(key), now)
 		v = verdict{Placement: fsm.Place(c.distort(view), now)[0], target: none}
 		c.overrule(view, &v.Placement)
 		if v.Member != "" {
@@ -81,13 +81,19 @@ func (c *cluster) member(i uint8, h health) fsm.Candidate {
 	}
 	out := fsm.Candidate{Member: m, Voter: true, Reachable: h != silent, CaughtUp: true, Since: now.Add(-time.Hour)}
 	if h != silent {
-		out.Report = &fsm.Report{Member: m.ID, Health: h.report(), Priority: c.effective(i, h)}
+		out.Report = &fsm.Report{Member: m.ID, Health: h.report(), Priority: c.effective(i, h), Outside: &fsm.Outside{}}
+	}
+	if h == unreachable {
+		out.Report.Outside.Faults = []fsm.KernelFault{{IP: address, Cause: "eth0 has no carrier", Lasting: true}}
 	}
 	return out
 }
 
 func (h health) report() fsm.Health {
-	return [...]fsm.Health{fsm.HealthUnknown, fsm.HealthUnknown, fsm.HealthOK, fsm.HealthDegraded, fsm.HealthFault}[h]
+	return [...]fsm.Health{
+		silent: fsm.HealthUnknown, unknown: fsm.HealthUnknown, good: fsm.HealthOK, degraded: fsm.HealthDegraded,
+		faulty: fsm.HealthFault, unreachable: fsm.HealthOK,
+	}[h]
 }
 
 // effective is the priority of i when its health is h.
@@ -113,6 +119,10 @@ func (c *cluster) bestLeader(s *state, i, holder uint8) uint8 {
 
 // distort changes the input of Place for its mutants.
 func (c *cluster) distort(v fsm.View) fsm.View {
+	if c.mutant == ignoresClients {
+		v.Addresses = []fsm.Address{v.Addresses[0]}
+		v.Addresses[0].Reach = fsm.Reach{}
+	}
 	if c.mutant != blindOrder {
 		return v
 	}

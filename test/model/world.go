@@ -18,7 +18,7 @@ func (c *cluster) repair(s state, i uint8, out emit) {
 			n.seen = life
 		}
 		out(event{text: "{a} starts again", a: i, world: true}, s, "")
-	case n.health == degraded || n.health == faulty:
+	case n.health == degraded || n.health == faulty || n.health == unreachable:
 		n.health = good
 		out(event{text: "{a} recovers", a: i, world: true}, s, "")
 	}
@@ -48,6 +48,9 @@ func (c *cluster) fault(s state, i uint8, out emit) {
 	}
 	if n.health != faulty {
 		try("{a} is unfit", func(t *state) { t.node[i].health = faulty })
+	}
+	if c.publicFaults && n.health != unreachable {
+		try("{a} loses its public link", func(t *state) { t.node[i].health = unreachable })
 	}
 	for _, j := range p {
 		if t, ok := c.elect(s, i, j, max(n.term, s.node[j].term)+1); ok {
