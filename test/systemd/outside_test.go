@@ -1,0 +1,51 @@
+//go:build full
+
+package systemd
+
+import (
+	"testing"
+	"time"
+)
+
+// TestOutside: on machines that `buoy setup` has set up, with the bridge and without privileges, the address leaves a holder
+// that clients do not reach.
+func TestOutside(t *testing.T) {
+	s, _ := onDigitalOcean(t, 100*time.Millisecond)
+	for _, m := range s.machines {
+		m.ip("route add default via " + router)
+	}
+	s.setUp()
+	s.takesAdvice()
+	first, second, third := s.machines[0], s.machines[1], s.machines[2]
+	first.until("all is well", "buoy status --check", "OK: 203.0.113.10 is on lb1")
+	customer := newCustomer(t, s.deliver)
+	s.served("lb1")
+
+	const statusLine = "buoy status --check | tr -s '\n ' ' '"
+	anchorOnLoopback := anchor.String() + "/16 dev lo"
+	second.ip("address del " + anchorOnLoopback)
+	first.until("a standby is a warning", statusLine, anchor.String()+" is on no interface")
+	first.until("the standby is no target", "buoy transfer lb2 2>&1 | tr -s '\n ' ' '", "is on no interface")
+
+	first.until("the probes have worked", "buoy status --json", "working_probes")
+	first.until("doctor says so", "buoy doctor", "members reach the holder's own public address")
+	// This rule drops the answers of HAProxy, as a firewall would. Only the probes of the other members can see that.
+	const firewall = "ipproto tcp sport 80 blackhole"
+	first.ip("rule add " + firewall)
+	s.served("lb3")
+	first.until("the move has its reason", "buoy history --json", "no member gets an answer at port 80")
+	first.until("the log has the cause", "journalctl --unit buoy", "no member gets an answer at port 80")
+
+	first.ip("rule del " + firewall)
+	second.ip("address add " + anchorOnLoopback)
+	first.until("all is well again", "buoy status --check", "OK: 203.0.113.10 is on lb3")
+	third.ip("address del " + anchorOnLoopback)
+	s.served("lb1", "lb2")
+	first.until("this move has its reason", "buoy history --json", "is on no interface")
+
+	customer.end()
+	customer.done.Wait()
+	if customer.moves != 2 {
+		t.Errorf("%d moves, want 2:\n%s", customer.moves, first.run("buoy history"))
+	}
+}
