@@ -20,6 +20,7 @@ const releaseWithoutProbes = "18e01466"
 type Outside struct {
 	Plays   []string // none: all
 	Short   bool
+	Cost    bool // play nothing, and compare the cost at rest with the last release
 	AtOnce  int
 	Docs    string // folder of benchmarks.md
 	Version string // of buoy
@@ -42,12 +43,16 @@ func (l *Lab) Outside(ctx context.Context, o Outside) error {
 	if err == nil {
 		err = os.WriteFile(side.Binary, program, 0o755)
 	}
-	if err == nil && slices.ContainsFunc(trials, public.Trial.NeedsOlder) {
+	if err == nil && (o.Cost || slices.ContainsFunc(trials, public.Trial.NeedsOlder)) {
 		l.say("building the release %s", releaseWithoutProbes)
 		err = variant.BuildRelease(ctx, l.Root, releaseWithoutProbes, side.Older)
 	}
 	if err != nil {
 		return err
+	}
+	if o.Cost {
+		l.say("two sites rest side by side for a minute and a half")
+		return side.CompareCost(ctx)
 	}
 	l.say("%d trials of about a minute, %d at a time", len(trials), o.AtOnce)
 	if err := side.Run(ctx, trials); err != nil || o.Short || len(o.Plays) > 0 {

@@ -232,6 +232,7 @@ func outsideCommand(f *flags) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&o.Short, "short", false, "only a few plays")
+	c.Flags().BoolVar(&o.Cost, "cost", false, "play nothing, and compare the cost at rest with the last release")
 	c.Flags().IntVar(&o.AtOnce, "at-once", 6*runtime.NumCPU(), "how many sites run at a time")
 	c.Flags().StringVar(&o.Docs, "docs", "docs", "folder of benchmarks.md")
 	c.Flags().StringVar(&o.Version, "buoy-version", "", "what to call the daemon under test")

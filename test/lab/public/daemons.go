@@ -47,7 +47,7 @@ func (s *site) startDaemons() error {
 			m.buoy("join " + s.machines[0].private.String())
 		}
 		if s.Bridge && !m.witness {
-			m.start(m.host, 0, m.path("bridge.log"), nil, withoutRoot("+net_admin,+bpf", m.program(), "--config", m.path("buoy.yaml"), "bridge")...)
+			m.bridge = m.start(m.host, 0, m.path("bridge.log"), nil, withoutRoot("+net_admin,+bpf", m.program(), "--config", m.path("buoy.yaml"), "bridge")...)
 		}
 	}
 	return s.failure()

@@ -25,8 +25,8 @@ type machine struct {
 
 	public, publicIPv6, anchor, private netip.Addr
 
-	host, container *wire.Host
-	haproxy, daemon *sandbox.Process
+	host, container         *wire.Host
+	haproxy, daemon, bridge *sandbox.Process
 }
 
 func (s *site) addMachine(number int) (err error) {

@@ -1,0 +1,84 @@
+package public
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/buoy-lb/buoy/cluster/peernet"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/internal/proc"
+)
+
+const (
+	costRounds    = 5
+	costRoundTime = 12 * time.Second
+)
+
+// CompareCost runs two sites at rest side by side, one with the last release, and says how much processor time the three
+// daemons and bridges of each site use.
+func (l *Lab) CompareCost(ctx context.Context) (err error) {
+	if l.secret, err = peernet.GenerateSecret(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	older := *l
+	older.Binary = l.Older
+	var sites []*site
+	for _, lab := range []*Lab{l, &older} {
+		s := &site{Setup: Setup{Bridge: true}, lab: lab, network: DigitalOcean, ctx: ctx}
+		if s.dir, err = os.MkdirTemp(l.Dir, ""); err != nil {
+			return err
+		}
+		defer func() { cancel(); s.close() }()
+		if err := errors.Join(os.Chmod(s.dir, 0o755), s.build()); err != nil {
+			return err
+		}
+		if err := s.startDaemons(); err != nil {
+			return fmt.Errorf("%w%s", err, s.logs())
+		}
+		sites = append(sites, s)
+	}
+	now, before := sites[0], sites[1]
+	now.pause(2 * warmUp)
+	var ratios []float64
+	for range costRounds {
+		usedNow, usedBefore := now.processorTime(), before.processorTime()
+		now.pause(costRoundTime)
+		usedNow, usedBefore = now.processorTime()-usedNow, before.processorTime()-usedBefore
+		if err := errors.Join(ctx.Err(), now.failure(), before.failure()); err != nil {
+			return fmt.Errorf("%w%s%s", err, now.logs(), before.logs())
+		}
+		l.Say("%.2f %% of a core; the last release %.2f %%", percentOfCore(usedNow), percentOfCore(usedBefore))
+		ratios = append(ratios, float64(usedNow)/float64(usedBefore))
+	}
+	slices.Sort(ratios)
+	l.Say("%.2f times the last release (median of %d rounds)", ratios[costRounds/2], costRounds)
+	return ctx.Err()
+}
+
+func percentOfCore(used time.Duration) float64 { return 100 * used.Seconds() / costRoundTime.Seconds() }
+
+// processorTime returns how long the site's daemons and bridges have run on a processor.
+func (s *site) processorTime() (sum time.Duration) {
+	for _, m := range s.machines {
+		for _, p := range []*sandbox.Process{m.daemon, m.bridge} {
+			threads := proc.Of(p.PID()).Threads()
+			if len(threads) < 2 { // A process that has ended keeps one until it is reaped.
+				s.fail(fmt.Errorf("the daemon or the bridge of %s has ended", m.name))
+			}
+			for _, thread := range threads {
+				field, _, _ := strings.Cut(thread.Read("schedstat"), " ")
+				nanoseconds, _ := strconv.ParseInt(field, 10, 64) // A thread that has just ended counts as 0.
+				sum += time.Duration(nanoseconds)
+			}
+		}
+	}
+	return sum
+}
