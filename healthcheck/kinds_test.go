@@ -212,7 +212,6 @@ func TestCommandResults(t *testing.T) {
 	}
 }
 
-// A script and the program that it started end together at the timeout.
 // TestCommandGetsNoProxy: the daemon has one for the cloud's API, which refuses the private addresses of this machine.
 func TestCommandGetsNoProxy(t *testing.T) {
 	t.Setenv("KEPT", "yes")
@@ -220,12 +219,14 @@ func TestCommandGetsNoProxy(t *testing.T) {
 		t.Setenv(name, "proxy.example:3128")
 		t.Setenv(strings.ToUpper(name), "proxy.example:3128")
 	}
-	r := within(t, 20*time.Second, NewCommand([]string{"env"}))
+	// A check keeps only the beginning of the output, and the whole environment may be longer.
+	r := within(t, 20*time.Second, NewCommand([]string{"sh", "-c", "env | grep -e ^KEPT= -e proxy.example"}))
 	if r.State != Healthy || !strings.Contains(r.Output, "KEPT=yes") || strings.Contains(r.Output, "proxy.example") {
 		t.Errorf("%+v", r)
 	}
 }
 
+// A script and the program that it started end together at the timeout.
 func TestCommandTimeoutKillsTheGroup(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	c := NewCommand([]string{"sh", "-c", "sh -c 'trap \"\" TERM; echo $$ > " + pidFile + "; sleep 300' & wait"})
