@@ -134,7 +134,7 @@ func (m *machine) plug() {
 	m.t.Helper()
 	m.ip("link set eth1 up")
 	m.ip("address add " + m.address + "/20 dev eth1")
-	m.ip("route add " + metadata + " via " + router)
+	m.ip("route add default via " + router)
 }
 
 // ip runs this host's ip(8) on m's network.

@@ -11,9 +11,6 @@ import (
 // that clients do not reach.
 func TestOutside(t *testing.T) {
 	s, _ := onDigitalOcean(t, 100*time.Millisecond)
-	for _, m := range s.machines {
-		m.ip("route add default via " + router)
-	}
 	s.setUp()
 	s.takesAdvice()
 	first, second, third := s.machines[0], s.machines[1], s.machines[2]

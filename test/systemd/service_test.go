@@ -179,8 +179,9 @@ func (m *machine) isForItsGroupAlone() {
 func (m *machine) isWell() {
 	m.t.Helper()
 	m.until("the doctor looks as buoy", "buoy doctor", "cluster web, run by buoy\n")
+	m.until("the probes from outside have worked", "buoy status --json", "working_probes") // The doctor uses up the API's limit.
 	// The two are the fake cloud's plain HTTP, and the lines in haproxy.cfg that the bridge would need.
-	m.until("the doctor finds nothing", "buoy doctor", "\n\n2 warnings, 12 ok\n")
+	m.until("the doctor finds nothing", "buoy doctor", "\n\n2 warnings, 13 ok\n")
 	m.until("only root can become buoy", "runuser --user alice -- buoy doctor", "the daemon runs as buoy: run sudo buoy doctor")
 }
 
