@@ -26,6 +26,10 @@ type Reach struct {
 	Enforced bool
 }
 
+// CutOffAndMoving is the CutOff of an address that is on its way from a holder that clients do not reach. The address stays
+// cut off until its new holder has been judged, so that no alert ends in the middle of the move.
+const CutOffAndMoving = "it is moving to another balancer for that reason"
+
 // Standing is how one balancer looks to the clients of one floating IP.
 type Standing struct {
 	// Unreachable says why clients would not reach the balancer; it is empty if nothing speaks against that.
@@ -66,7 +70,7 @@ func JudgeReach(v View, now time.Time) View {
 			r.Proofs = j.proofsNotLost()
 		}
 		if a.Moving && a.LastMove.Next.isForReach() {
-			r.CutOff = "it is moving to another balancer for that reason"
+			r.CutOff = CutOffAndMoving
 		}
 		v.Addresses[i].Reach = r
 	}

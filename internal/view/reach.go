@@ -20,8 +20,11 @@ func (s *Status) AddReach(addresses []fsm.Address) {
 			}
 		}
 		slices.Sort(ip.WorkingProbes)
-		if holder, _ := s.Member(ip.Holder); holder.RaftID == a.Holder || a.Moving { // otherwise the cloud has shown it elsewhere
+		// Unless the address is being moved, the cloud may have shown it at another machine than the one that was judged.
+		if holder, _ := s.Member(ip.Holder); holder.RaftID == a.Holder {
 			ip.CutOff = a.Reach.CutOff
+		} else if a.Reach.CutOff != "" && (a.Moving || a.Ordered != "") {
+			ip.CutOff = fsm.CutOffAndMoving
 		}
 		for j := range s.Members {
 			s.Members[j].addStanding(a.Reach.Standings[s.Members[j].RaftID], *ip)
@@ -32,7 +35,7 @@ func (s *Status) AddReach(addresses []fsm.Address) {
 // addStanding adds how m looks to the clients of ip. If m is unreachable for one address, the others do not change that.
 func (m *Member) addStanding(standing fsm.Standing, ip Address) {
 	m.PublicFault = cmp.Or(m.PublicFault, standing.Unreachable)
-	if ip.Holder == m.ID {
+	if ip.Holder == m.ID && ip.CutOff != fsm.CutOffAndMoving {
 		m.PublicFault = cmp.Or(m.PublicFault, ip.CutOff)
 	}
 	m.FaultByKernel = m.FaultByKernel || standing.ByKernel
@@ -51,7 +54,7 @@ func (s Status) clientsCutOff(ip Address, holder Member) Finding {
 	remedy := repairPublicSide(holder)
 	otherIsReached := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible && m.ID != holder.ID && m.PublicFault == "" })
 	switch {
-	case ip.Moving != nil || ip.State == AddressClaiming:
+	case ip.CutOff == fsm.CutOffAndMoving || ip.Moving != nil || ip.State == AddressClaiming:
 		remedy = ""
 	case !otherIsReached:
 		fact += ". They would reach no other balancer either"
