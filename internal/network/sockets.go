@@ -39,7 +39,8 @@ type (
 		ID               diagID
 	}
 	diagAnswer struct {
-		_                [4]uint8
+		_, State         uint8
+		_                [2]uint8
 		ID               diagID
 		Expires, Waiting uint32
 		_                [2]uint32
@@ -49,24 +50,38 @@ type (
 
 // Queue returns how many connections wait to be accepted at address. listening is false if clients are refused there.
 func (s *Sockets) Queue(address netip.AddrPort) (waiting int, listening bool, err error) {
+	// HAProxy may have a socket for each thread, and the remote port chooses one of them.
+	socket, err := s.findSocket(address, uint16(rand.Uint32()))
+	if err == nil && socket.State != unix.BPF_TCP_LISTEN {
+		// A connection from that port comes first, also in TIME_WAIT. No connection is from port 0.
+		socket, err = s.findSocket(address, 0)
+	}
+	waiting, listening = int(socket.Waiting), socket.State == unix.BPF_TCP_LISTEN
+	if errors.Is(err, unix.ENOENT) {
+		waiting, listening, err = s.queueAtDevices(address)
+	}
+	if err != nil {
+		return 0, false, fmt.Errorf("ask the kernel about %s: %w", address, err)
+	}
+	return waiting, listening, nil
+}
+
+// findSocket returns the socket that would get a packet to address from remotePort of the same IP address. That costs less
+// than a list. Without such a socket, the error is ENOENT.
+func (s *Sockets) findSocket(address netip.AddrPort, remotePort uint16) (socket diagAnswer, err error) {
 	r := diagRequest{Family: unix.AF_INET}
 	if address.Addr().Is6() {
 		r.Family = unix.AF_INET6
 	}
 	copy(r.ID.Local[:], address.Addr().AsSlice())
 	binary.BigEndian.PutUint16(r.ID.LocalPort[:], address.Port())
-	// The program of buoy bridge lets packets from the address itself pass. HAProxy may have a socket for each thread, and
-	// the remote port chooses one of them.
-	r.ID.Remote = r.ID.Local
-	binary.BigEndian.PutUint16(r.ID.RemotePort[:], uint16(rand.Uint32()))
-	err = s.execute(r, 0, func(answer []byte) { waiting, listening = waitingAt(answer), true }) // a list would cost more
-	if errors.Is(err, unix.ENOENT) {
-		return 0, false, nil
+	r.ID.Remote = r.ID.Local // The program of buoy bridge lets packets from the address itself pass.
+	binary.BigEndian.PutUint16(r.ID.RemotePort[:], remotePort)
+	err = s.execute(r, 0, func(answer []byte) { socket = parseAnswer(answer) })
+	if err == nil && socket.State == 0 {
+		err = errors.New("it has not answered")
 	}
-	if err != nil || !listening {
-		return 0, false, fmt.Errorf("ask the kernel about %s: %w", address, err)
-	}
-	return waiting, true, nil
+	return socket, err
 }
 
 // Waiting returns how many connections to address wait to be accepted. Without an IP address, these are the ones at all
@@ -78,7 +93,7 @@ func (s *Sockets) Waiting(address netip.AddrPort) (int, error) {
 		binary.BigEndian.PutUint16(r.ID.LocalPort[:], address.Port())
 		if err := s.execute(r, unix.NLM_F_DUMP, func(answer []byte) {
 			at, both, _ := parseListener(answer)
-			n := waitingAt(answer)
+			n := int(parseAnswer(answer).Waiting)
 			waiting[at.Addr()] += n
 			waiting[netip.Addr{}] += n
 			if both {
@@ -109,9 +124,8 @@ func (s *Sockets) execute(r diagRequest, flags uint16, use func(answer []byte)) 
 	return s.request(unix.SOCK_DIAG_BY_FAMILY, flags, question, use)
 }
 
-// waitingAt returns how many connections wait at the listening socket of the kernel's answer.
-func waitingAt(answer []byte) int {
-	var socket diagAnswer
-	_, _ = binary.Decode(answer, binary.NativeEndian, &socket) // nothing waits if it is too short
-	return int(socket.Waiting)
+// parseAnswer returns the fixed part of the kernel's answer about a socket; the zero value if it is too short.
+func parseAnswer(answer []byte) (socket diagAnswer) {
+	_, _ = binary.Decode(answer, binary.NativeEndian, &socket)
+	return socket
 }
