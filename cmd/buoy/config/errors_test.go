@@ -27,7 +27,7 @@ func TestErrorOfEveryKey(t *testing.T) {
 		{"http: 10.114.0.2:7400", "5:1", `http: 10.114.0.2:7400 is node.listen already`},
 		{"priority: 0", "5:11", `priority: found the number 0; allowed: a whole number, 1..255 (255 = the owner of the address)`},
 		{"priority: 256", "5:11", `priority: found the number 256; allowed: a whole number, 1..255`},
-		{"priority: '100'", "5:11", `priority: found "100" in quotes; allowed: a whole number`},
+		{"priority: '010'", "5:11", `priority: found "010"; allowed: a whole number`},
 		{"priority: 010", "5:11", `priority: found the number 010; allowed: a whole number`},
 		{"priority: 1.5", "5:11", `priority: found the number 1.5; allowed: a whole number`},
 		{"priority: 99999999999999999999", "5:11", `priority: found "99999999999999999999"; allowed: a whole number`},
@@ -191,7 +191,7 @@ func TestErrorOfEveryKey(t *testing.T) {
 		{"Priority: 5", "5:1", `Priority: unknown key; did you mean priority?`},
 		{"preempt-delay: 5s", "5:1", `preempt-delay: unknown key; did you mean preempt_delay?`},
 		{"preempt_delay: 5min", "5:16", `; the units are ms, s, m and h`},
-		{"preempt: 'true'", "5:10", `preempt: found "true" in quotes; allowed: true or false`},
+		{"preempt: '1'", "5:10", `preempt: found "1"; allowed: true or false`},
 		// Characters that look like others.
 		{"node:\n\u00a0 listen: 10.0.0.1", "3:1", `contains a no-break space (U+00A0); type this line again`},
 		{"priority: 5\u00a0 # a\u00a0b", "5:11", `contains a no-break space`},

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/goccy/go-yaml/ast"
@@ -144,17 +143,10 @@ func at(n ast.Node) *token.Position {
 	return n.GetToken().Position
 }
 
-// plain matches values that are no text without quotes.
-var plain = regexp.MustCompile(`^(\d+|true|false)$`)
-
 // describe returns what was found, for an error message.
 func describe(n ast.Node) string {
 	tk := n.GetToken()
 	switch n.(type) {
-	case *ast.StringNode:
-		if quoted := tk.Type == token.SingleQuoteType || tk.Type == token.DoubleQuoteType; quoted && plain.MatchString(tk.Value) {
-			return fmt.Sprintf("%q in quotes", tk.Value)
-		}
 	case *ast.IntegerNode, *ast.FloatNode, *ast.InfinityNode, *ast.NanNode:
 		return "the number " + tk.Value
 	case *ast.BoolNode:

@@ -67,8 +67,11 @@ func (s *section) oneOf(key, def string, values ...string) string {
 
 func (s *section) boolean(key string, def bool) bool {
 	return value(s, key, def, func(n ast.Node) (bool, string) {
-		if b, ok := n.(*ast.BoolNode); ok {
-			return b.Value, ""
+		switch scalarOf(n) {
+		case "true", "True", "TRUE":
+			return true, ""
+		case "false", "False", "FALSE":
+			return false, ""
 		}
 		return def, "true or false"
 	})
@@ -186,11 +189,18 @@ func textOf(n ast.Node) (string, bool) {
 	return t.Value, true
 }
 
-func integerOf(n ast.Node) (int, bool) {
-	if _, ok := n.(*ast.IntegerNode); !ok {
-		return 0, false
+// scalarOf returns the text of a number or a boolean, with or without quotes: templates put every value in quotes. It
+// returns "" for a list or a mapping.
+func scalarOf(n ast.Node) string {
+	switch n.(type) {
+	case *ast.IntegerNode, *ast.BoolNode, *ast.StringNode:
+		return n.GetToken().Value
 	}
-	text := strings.TrimPrefix(n.GetToken().Value, "+")
+	return ""
+}
+
+func integerOf(n ast.Node) (int, bool) {
+	text := strings.TrimPrefix(scalarOf(n), "+")
 	v, err := strconv.Atoi(text)
 	return v, err == nil && strconv.Itoa(v) == text
 }
