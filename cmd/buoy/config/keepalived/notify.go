@@ -25,7 +25,11 @@ func (c *conversion) hooks() {
 		written := "" // the text of the statement that became this hook
 		for _, s := range c.sections() {
 			for i, n := range s.all(h.keyword) {
-				if slices.Contains(c.replaced, n.at) || n.text == written {
+				if slices.Contains(c.replaced, n.at) {
+					c.askAboutHAProxy(0, inspect(n), h.keyword)
+					continue
+				}
+				if n.text == written {
 					continue
 				}
 				if !head {
@@ -37,6 +41,7 @@ func (c *conversion) hooks() {
 					c.say(2, "%s (%s): keepalived ignores it, because there is another one before it", h.keyword, c.cite(n.at))
 				case written != "":
 					c.say(2, "TODO: %s has to run this, too: %s (%s)", h.key, h.keyword, c.cite(n.at))
+					c.askAboutHAProxy(2, inspect(n), h.keyword)
 				case c.hookProgram(h.key, n):
 					written = n.text
 				}
@@ -48,6 +53,7 @@ func (c *conversion) hooks() {
 // hookProgram writes one hook, or why it is not needed. It reports whether it has written one.
 func (c *conversion) hookProgram(key string, n *statement) bool {
 	p, keyword, where := inspect(n), n.words[0], c.cite(n.at)
+	c.askAboutHAProxy(2, p, keyword)
 	switch {
 	case p.argv == nil:
 		c.say(2, "%s (%s) names no program", keyword, where)
@@ -58,9 +64,6 @@ func (c *conversion) hookProgram(key string, n *statement) bool {
 	case holdsSecret(p.argv):
 		c.say(2, "TODO: %s: the command (%s) holds a secret: put it into a script", key, where)
 	default:
-		if switches.MatchString(p.text) {
-			c.say(2, "TODO: %s (%s) seems to start or stop HAProxy, which has to run on all balancers here", keyword, where)
-		}
 		c.limits(2, p)
 		c.sayFlaw(2, p, false)
 		comment := ""
@@ -71,6 +74,19 @@ func (c *conversion) hookProgram(key string, n *statement) bool {
 		return true
 	}
 	return false
+}
+
+// askAboutHAProxy writes a TODO for a hook that names HAProxy. There are too many ways to start and stop it to know them
+// all, and a standby whose HAProxy does not run never gets the address.
+func (c *conversion) askAboutHAProxy(indent int, p program, keyword string) {
+	switch where := c.cite(p.at); {
+	case switches.MatchString(strings.Join(p.argv, " ")):
+		c.say(indent, "TODO: in place of %s (%s), on each balancer: systemctl enable --now haproxy", keyword, where)
+	case switches.MatchString(p.text):
+		c.say(indent, "TODO: %s (%s) seems to start or stop HAProxy, which has to run on all balancers here", keyword, where)
+	case strings.Contains(strings.ToLower(p.text), "haproxy"):
+		c.say(indent, "TODO: %s (%s) names HAProxy: it must not start or stop it, because HAProxy has to run on all balancers here", keyword, where)
+	}
 }
 
 // switches matches commands that start or stop HAProxy, as in setups where it runs only on the master.
