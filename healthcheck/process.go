@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/internal/proc"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 // maxComm is the length to which the kernel cuts the name of a process (TASK_COMM_LEN - 1).
@@ -87,7 +87,7 @@ func (p *Process) find() (int, error) {
 	if p.pidFile == "" {
 		return findComm(p.name)
 	}
-	data, err := os.ReadFile(p.pidFile)
+	data, err := textfile.Read(p.pidFile, textfile.MaxPID)
 	if err != nil {
 		return 0, err
 	}

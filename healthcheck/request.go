@@ -12,12 +12,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/network"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 // maxAnswer is how many bytes of an answer are read.
@@ -88,7 +88,7 @@ func (o RequestOptions) dial(ctx context.Context, u *url.URL) (net.Conn, error) 
 	}
 	config := &tls.Config{ServerName: o.ServerName, InsecureSkipVerify: o.Insecure}
 	if o.CAFile != "" {
-		pem, err := os.ReadFile(o.CAFile)
+		pem, err := textfile.Read(o.CAFile, textfile.MaxCertificate)
 		if err != nil {
 			return nil, fmt.Errorf("ca_file: %w", err)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/proc"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 const (
@@ -104,10 +104,7 @@ func configures(p proc.Process, socket string) bool {
 	for _, arg := range p.List("cmdline")[1:] {
 		files, _ := filepath.Glob(arg + "/*.cfg")
 		for _, file := range append(files, arg) {
-			if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
-				continue
-			}
-			text, _ := os.ReadFile(file)
+			text, _ := textfile.Read(file, textfile.MaxHAProxy)
 			if strings.Contains(string(text), strings.TrimPrefix(socket, "/var")) { // /var/run is a link to /run
 				return true
 			}

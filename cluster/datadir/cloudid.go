@@ -3,8 +3,9 @@ package datadir
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
+
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 const cloudIDFile = "machine.json"
@@ -30,7 +31,7 @@ func (c CloudID) sum() string {
 // again.
 func (d *Dir) CloudID() CloudID {
 	var c storedCloudID
-	data, err := os.ReadFile(filepath.Join(d.path, cloudIDFile))
+	data, err := textfile.Read(filepath.Join(d.path, cloudIDFile), textfile.MaxRecord)
 	if err != nil || json.Unmarshal(data, &c) != nil || c.Sum != c.sum() {
 		return CloudID{}
 	}

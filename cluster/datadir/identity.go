@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 const (
@@ -91,7 +92,7 @@ func neverMember(path string) bool {
 
 // readIdentity returns the identity in a file, the zero one if there is no such file.
 func readIdentity(path, file string) (identity, error) {
-	data, err := os.ReadFile(filepath.Join(path, file))
+	data, err := textfile.Read(filepath.Join(path, file), textfile.MaxRecord)
 	if errors.Is(err, fs.ErrNotExist) {
 		return identity{}, nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 const (
@@ -120,7 +121,7 @@ func (d *Dir) backup(now time.Time) (string, error) {
 		return "", err
 	}
 	for _, name := range []string{databaseFile, identityFile} {
-		data, err := os.ReadFile(filepath.Join(d.path, name))
+		data, err := textfile.Read(filepath.Join(d.path, name), textfile.MaxDatabase)
 		if err == nil {
 			err = writeSynced(filepath.Join(to, name), data)
 		}

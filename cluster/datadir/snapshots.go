@@ -13,11 +13,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 const (
-	snapshotsDir  = "snapshots" // this name and the next two are raft's
+	snapshotsDir  = "snapshots" // this name and the next three are raft's
 	snapshotMeta  = "meta.json"
+	snapshotState = "state.bin"
 	snapshotTmp   = ".tmp"
 	snapshotSum   = "meta.sum"
 	snapshotsKept = 2
@@ -96,7 +98,7 @@ func (s snapshotSink) Cancel() error {
 }
 
 func metaChecksum(dir string) (string, error) {
-	meta, err := os.ReadFile(filepath.Join(dir, snapshotMeta))
+	meta, err := textfile.Read(filepath.Join(dir, snapshotMeta), textfile.MaxRecord)
 	return fmt.Sprintf("%08x\n", checksum(meta)), err
 }
 
@@ -113,8 +115,12 @@ func (s snapshots) check() (uint64, error) {
 		return 0, damaged(short, err)
 	}
 	// The checksum is missing after a crash in Close and in snapshots of older builds.
-	if want, err := os.ReadFile(filepath.Join(dir, snapshotSum)); string(want) != sum && !errors.Is(err, fs.ErrNotExist) {
+	if want, err := textfile.Read(filepath.Join(dir, snapshotSum), textfile.MaxRecord); string(want) != sum && !errors.Is(err, fs.ErrNotExist) {
 		return 0, damaged(short, errors.Join(err, errDamaged))
+	}
+	// raft would read a state of any size or kind.
+	if _, err := textfile.Read(filepath.Join(dir, snapshotState), fsm.MaxSnapshot); err != nil {
+		return 0, damaged(short, err)
 	}
 	meta, state, err := s.Open(name)
 	if err != nil {

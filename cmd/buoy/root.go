@@ -14,6 +14,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/internal/api"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 // globals are the flags of all commands.
@@ -190,7 +191,7 @@ var (
 
 // notSetUp reports whether there is no configuration yet, or only that of the package, which lacks this machine's address.
 func (g *globals) notSetUp() bool {
-	text, err := os.ReadFile(g.config)
+	text, err := textfile.Read(g.config, textfile.MaxConfig)
 	return errors.Is(err, fs.ErrNotExist) && g.config == config.DefaultPath || emptyListen.Match(text)
 }
 
@@ -200,7 +201,7 @@ func (g *globals) configuredSocket() string {
 		return cfg.Socket
 	}
 	// A mistake elsewhere in the file must not lead to another daemon.
-	text, _ := os.ReadFile(g.config)
+	text, _ := textfile.Read(g.config, textfile.MaxConfig)
 	if m := socketLine.FindSubmatch(text); m != nil {
 		return string(m[1])
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 // Flaw is why a command does not do what its author meant, as what is said about its program. The kernel runs a
@@ -116,7 +117,7 @@ func installed(interpreter []string) bool {
 
 // firstLine returns the first line of a file without its "\n", and whether the file is a text that can be read.
 func firstLine(name string) (line string, text bool) {
-	f, err := os.Open(name)
+	f, err := textfile.Open(name)
 	if err != nil {
 		return "", false
 	}

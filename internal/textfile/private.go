@@ -3,7 +3,6 @@ package textfile
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,9 +11,6 @@ import (
 
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
-
-// maxSize is the largest size of a private file, in bytes.
-const maxSize = 16 << 10
 
 // Private is a file that nobody but its owner may read or change. The owner is this process's user or root.
 type Private struct {
@@ -43,27 +39,20 @@ func (p Private) Errorf(cause error, problem string, args ...any) error {
 
 // Read returns the text of the file, which is not empty. Each error wraps an *Error.
 func (p Private) Read() (string, error) {
-	f, err := os.OpenFile(p.Path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO must not block
+	f, info, err := openAny(p.Path)
 	if err != nil {
 		return "", p.openError(err)
 	}
 	defer f.Close()
-	info, err := f.Stat() // of the open file: the one at Path may have changed
-	if err != nil {
-		return "", p.Errorf(err, "%v", err)
-	}
 	if err := p.check(info); err != nil {
 		return "", err
 	}
-	data, err := io.ReadAll(io.LimitReader(f, maxSize+1))
+	data, err := ReadAll(f, p.Path, MaxSecret)
 	if err != nil {
-		return "", p.Errorf(err, "%v", err)
+		return "", p.Errorf(err, "%v", WithoutPath(err))
 	}
 	text := Decode(data)
-	switch {
-	case len(data) > maxSize:
-		return "", p.Errorf(nil, "is larger than %d KiB: this is the wrong file", maxSize>>10)
-	case strings.TrimSpace(text) == "":
+	if strings.TrimSpace(text) == "" {
 		return "", remedy.Add(p.Errorf(nil, "is empty"), "%s", p.Create)
 	}
 	return text, nil

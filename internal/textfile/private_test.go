@@ -61,10 +61,10 @@ func TestPrivateFiles(t *testing.T) {
 		dir:                                "is a directory, expected a file; name the file in it",
 		fifo:                               "is not a regular file",
 		file("empty", " \r\n", 0o600):      "is empty; make it",
-		file("large", strings.Repeat("hush\n", maxSize/4), 0o600): "is larger than 16 KiB",
-		file("group", "hush\n", 0o640):                            "mode 0640, allowed is 0600 or less); others may have read it; if not, fix it with: chmod 600 " + dir + "/group",
-		file("world", "hush\n", 0o604):                            "mode 0604",
-		file("writable", "hush\n", 0o602):                         "mode 0602",
+		file("large", strings.Repeat("hush\n", MaxSecret/4), 0o600): "is larger than 16 KiB",
+		file("group", "hush\n", 0o640):                              "mode 0640, allowed is 0600 or less); others may have read it; if not, fix it with: chmod 600 " + dir + "/group",
+		file("world", "hush\n", 0o604):                              "mode 0604",
+		file("writable", "hush\n", 0o602):                           "mode 0602",
 	} {
 		wantProblem(t, Private{Name: "secret", Path: path, Create: "make it"}, problem)
 	}

@@ -5,12 +5,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/netip"
 	"os"
 	"slices"
 	"time"
+
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 const (
@@ -20,9 +21,6 @@ const (
 	DefaultSocket = "/run/buoy/buoy.sock"
 	// DefaultPort is the TCP port between members.
 	DefaultPort = 7400
-
-	// maxFile is far more than a long configuration.
-	maxFile = 64 << 10
 )
 
 // The values of [Node.Role].
@@ -178,9 +176,9 @@ type Log struct {
 
 // Load reads and checks the configuration at path. Every error, including those of the file itself, is an [*Error].
 func Load(path string) (*Config, error) {
-	data, err := ReadFile(path, maxFile)
+	data, err := textfile.ReadArgument(path, textfile.MaxConfig)
 	if err != nil {
-		return nil, &Error{File: path, Err: advise(path, err)}
+		return nil, &Error{File: path, Err: advise(path, textfile.WithoutPath(err))}
 	}
 	return Parse(path, data)
 }
@@ -194,24 +192,6 @@ func advise(path string, err error) error {
 		return fmt.Errorf("%w; it holds no secrets, and the daemon's user has to read it: chmod 644 %s", err, path)
 	}
 	return err
-}
-
-// ReadFile returns the content of a file, or of a pipe such as that of `buoy check <(make-config)`. It returns an error
-// if that is longer than limit.
-func ReadFile(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err == nil && info.IsDir() {
-		return nil, errors.New("is a directory; name the file in it")
-	}
-	data, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err == nil && int64(len(data)) > limit {
-		err = fmt.Errorf("is larger than %d KiB; name another file", limit>>10)
-	}
-	return data, err
 }
 
 // Parse checks the text of a configuration. Errors and warnings call the file name, and each error is an [*Error]. The

@@ -7,7 +7,7 @@ import (
 
 // maxDepth is how many lists and mappings may stand in each other on one line, or in brackets, and maxKeys how many keys a
 // file may have. The YAML parser's time grows with the square of both, and indentation alone cannot go deep in a file of
-// maxFile.
+// textfile.MaxConfig.
 const maxDepth, maxKeys = 20, 2000
 
 // tokenize splits text into tokens for the parser, in which brackets in strings and comments are none. tooDeep begins

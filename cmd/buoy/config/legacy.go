@@ -16,12 +16,12 @@ const DigitalOceanTokenPath = "/etc/digitalocean.yaml"
 // LoadDigitalOceanToken reads the API token, the key apiToken, from such a configuration. Like those programs, it ignores
 // all other keys and the file's mode. The error is an [*Error], which never contains a line of the file.
 func LoadDigitalOceanToken(path string) (token string, err error) {
-	data, err := ReadFile(path, maxFile)
+	data, err := textfile.ReadArgument(path, textfile.MaxConfig)
 	if err == nil {
 		token, err = parseToken(data)
 	}
 	if err != nil {
-		return "", &Error{File: path, Err: err}
+		return "", &Error{File: path, Err: textfile.WithoutPath(err)}
 	}
 	return token, nil
 }

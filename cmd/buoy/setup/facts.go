@@ -18,6 +18,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/textfile"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -82,7 +83,7 @@ var errNoSite = remedy.Add(errors.New("HAProxy serves no clients yet: haproxy.cf
 
 // readConfig returns the configuration at path; nil if it is still the one of the package, or missing.
 func readConfig(path string) (*config.Config, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path, textfile.MaxConfig)
 	if errors.Is(err, os.ErrNotExist) || err == nil && config.IsTemplate(text) {
 		return nil, nil
 	}

@@ -12,16 +12,17 @@ import (
 	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 // isElsewhere reports whether the files here are of another cluster than the member to join, as when setup has begun on two
 // machines at once. They are replaced only if setup has written them, and the daemon says that it is in no cluster.
 func (s *Setup) isElsewhere(ctx context.Context, m *facts) bool {
-	text, _ := os.ReadFile(s.Config)
+	text, _ := textfile.Read(s.Config, textfile.MaxConfig)
 	if s.Join == "" || m.status == nil || !strings.HasPrefix(string(text), written) {
 		return false
 	}
-	data, err := os.ReadFile(m.config.SecretFile)
+	data, err := textfile.Read(m.config.SecretFile, textfile.MaxSecret)
 	if err != nil {
 		return errors.Is(err, os.ErrNotExist)
 	}
@@ -127,7 +128,7 @@ func lacks(needs []string) error {
 
 // adopt plans a file of the cluster. One that is there must be the same, unless p replaces all.
 func (s *Setup) adopt(p *plan, f peernet.InviteFile) error {
-	own, err := os.ReadFile(f.Path)
+	own, err := textfile.Read(f.Path, textfile.MaxSecret)
 	switch {
 	case errors.Is(err, os.ErrNotExist) || p.anew:
 		p.files = append(p.files, f)

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"strings"
 
 	"github.com/buoy-lb/buoy/assigner"
@@ -76,24 +74,18 @@ func (s *Setup) askForToken(ctx context.Context, m *facts, token string) (a *acc
 	}
 }
 
-// maxSecret is far more than a token or a code has.
-const maxSecret = 16 << 10
-
 // readSecret returns the token or the code in a file. "-" is standard input, and "" no file.
 func (s *Setup) readSecret(path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	in := s.Terminal.In
-	if path != "-" {
-		f, err := os.Open(path)
-		if err != nil {
-			return "", err
-		}
-		defer f.Close()
-		in = f
+	var text []byte
+	var err error
+	if path == "-" {
+		text, err = textfile.ReadAll(s.Terminal.In, "standard input", textfile.MaxSecret)
+	} else {
+		text, err = textfile.ReadArgument(path, textfile.MaxSecret)
 	}
-	text, err := io.ReadAll(io.LimitReader(in, maxSecret))
 	return strings.TrimSpace(textfile.Decode(text)), err
 }
 

@@ -86,10 +86,10 @@ var comments = regexp.MustCompile(`(?m)(^|\s)(#([^!\n].*)?|//.*)$`)
 // a script without a #! line.
 func scriptText(path string, program bool) (string, error) {
 	info, err := os.Stat(path)
-	if err != nil || !info.Mode().IsRegular() || info.Size() > maxFile {
+	if err != nil || !info.Mode().IsRegular() || info.Size() > textfile.MaxKeepalived {
 		return "", err
 	}
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path, textfile.MaxKeepalived)
 	text := textfile.Decode(data)
 	if err != nil || strings.Contains(text, "\x00") || !program && !strings.HasPrefix(text, "#!") {
 		return "", err

@@ -9,16 +9,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 // Limits against variables and includes that refer to one another. Real configurations are far smaller.
 const (
-	maxFile  = 1 << 20 // bytes of one file
 	maxLine  = 8 << 10 // bytes of one line with variables expanded
 	maxLines = 20_000  // of all files with sequences expanded
 	maxDepth = 32      // of variables within variables, and of includes within includes
+
+	maxAlternatives = 1000 // that the braces of one include stand for
 )
 
 // Error is an error in a file, and its place.
@@ -103,12 +103,12 @@ func (s *source) file(path string, depth int) error {
 }
 
 func readFile(path string) (string, error) {
-	data, err := config.ReadFile(path, maxFile)
+	data, err := textfile.ReadArgument(path, textfile.MaxKeepalived)
 	text := textfile.Decode(data)
 	if err == nil && strings.Contains(text, "\x00") {
 		err = errors.New("is not text; this is not a keepalived.conf")
 	}
-	return strings.ToValidUTF8(text, "?"), err // comments may have another encoding
+	return strings.ToValidUTF8(text, "?"), textfile.WithoutPath(err) // comments may have another encoding
 }
 
 // uncomment removes a comment, which begins with an unquoted and unescaped # or !. continued reports whether the line
@@ -267,8 +267,12 @@ func (s *source) include(at position, pattern string, depth int) error {
 	if !filepath.IsAbs(pattern) {
 		pattern = filepath.Join(filepath.Dir(at.file), pattern)
 	}
+	patterns := alternatives(pattern)
+	if len(patterns) > maxAlternatives {
+		return at.errorf("include: found more than %d alternatives in braces", maxAlternatives)
+	}
 	var read []string
-	for _, p := range alternatives(pattern) {
+	for _, p := range patterns {
 		paths, err := filepath.Glob(p)
 		if err != nil {
 			return at.errorf("include: %w", err)
@@ -291,7 +295,8 @@ func (s *source) include(at position, pattern string, depth int) error {
 
 var choice = regexp.MustCompile(`\{([^{}]*)\}`)
 
-// alternatives returns the patterns without braces that a pattern such as {a,b}.conf means.
+// alternatives returns the patterns without braces that a pattern such as {a,b}.conf means. It stops after
+// more than maxAlternatives, because each pair of braces multiplies their number.
 func alternatives(pattern string) (all []string) {
 	at := choice.FindStringSubmatchIndex(pattern)
 	if at == nil {
@@ -299,6 +304,9 @@ func alternatives(pattern string) (all []string) {
 	}
 	for _, text := range strings.Split(pattern[at[2]:at[3]], ",") {
 		all = append(all, alternatives(pattern[:at[0]]+text+pattern[at[1]:])...)
+		if len(all) > maxAlternatives {
+			break
+		}
 	}
 	return all
 }

@@ -1,0 +1,13 @@
+package textfile
+
+// The most bytes that buoy reads of each kind of file. docs/configuration.md has the same table for operators.
+const (
+	MaxSecret      = 16 << 10 // a token, a code, the cluster secret, URLs for alerts, a key or certificate of the members
+	MaxConfig      = 64 << 10 // buoy.yaml and digitalocean.yaml
+	MaxPID         = 4 << 10  // a pid file
+	MaxKeepalived  = 1 << 20  // keepalived.conf, and each file or script that it names
+	MaxCertificate = 4 << 20  // a certificate of a site, or the authorities of a check
+	MaxHAProxy     = 32 << 20 // all configuration files of HAProxy together, and each crt-list
+	MaxRecord      = 64 << 10 // a file of the data directory other than the database and a snapshot's state
+	MaxDatabase    = 1 << 30  // raft's database
+)
