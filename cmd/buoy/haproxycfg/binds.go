@@ -82,11 +82,29 @@ func (b bind) open() bool {
 	return b.plain() || b.has("ssl") && !b.has("accept-proxy") && !b.has("proto") && !b.has("required") && !b.has("strict-sni")
 }
 
+// indexBinds lets at find these binds.
+func (f *file) indexBinds(binds []bind) {
+	for _, b := range binds {
+		if b.first < b.last {
+			f.rangedBinds = append(f.rangedBinds, b)
+			continue
+		}
+		at := netip.AddrPortFrom(b.addr, uint16(b.first))
+		f.byAddress[at] = append(f.byAddress[at], b)
+	}
+}
+
 // at returns the binds that get connections to this address: those for it alone, or else those for all addresses.
 func (f *file) at(ip netip.Addr, port int) []bind {
+	candidates := [][]bind{f.rangedBinds}
+	for _, a := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+		if a != ip {
+			candidates = append(candidates, f.byAddress[netip.AddrPortFrom(a, uint16(port))])
+		}
+	}
 	var exact, all []bind
-	for _, s := range f.sections {
-		for _, b := range s.binds {
+	for _, binds := range append(candidates, f.byAddress[netip.AddrPortFrom(ip, uint16(port))]) {
+		for _, b := range binds {
 			switch {
 			case port < b.first || port > b.last:
 			case b.addr == ip:

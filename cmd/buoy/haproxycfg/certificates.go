@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 var (
@@ -55,7 +57,7 @@ func (r *Running) PassesOn(at netip.AddrPort) (passes, decrypts bool) {
 
 // namesIn returns the names in a certificate. It decodes no key.
 func namesIn(file string) []string {
-	text, _ := os.ReadFile(file)
+	text, _ := textfile.Read(file, textfile.MaxCertificate)
 	defer clear(text)
 	if i := bytes.Index(text, []byte("-----BEGIN CERTIFICATE-----")); i >= 0 {
 		if block, _ := pem.Decode(text[i:]); block != nil {
@@ -85,7 +87,7 @@ func (r *Running) certificateFiles() (files []string) {
 				case "crt":
 					add(value)
 				case "crt-list":
-					list, _ := os.ReadFile(r.absolute("", value))
+					list, _ := textfile.Read(r.absolute("", value), textfile.MaxHAProxy)
 					for entry := range strings.Lines(string(list)) {
 						if words, _ := split(entry); len(words) > 0 {
 							add(words[0].text)

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/internal/proc"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 var (
@@ -29,6 +30,8 @@ var (
 type Running struct {
 	PID  int
 	Path string // the configuration file
+	// Backup is the copy of the file from before the change that Apply has made; "" if it has made none.
+	Backup string
 	// Several means that others run here, with other files: which one is meant is not sure.
 	Several bool
 
@@ -207,21 +210,30 @@ func (r *Running) arguments(args []string, dir string) (files []string) {
 
 // load reads the files, and those of folders, as HAProxy does. Empty ones do not count.
 func (r *Running) load(paths []string) error {
+	var content strings.Builder
 	for _, path := range paths {
 		files := []string{path}
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			files, _ = filepath.Glob(filepath.Join(path, "[^.]*.cfg")) // sorted; the pattern is valid
 		}
 		for _, f := range files {
-			text, err := os.ReadFile(f)
+			if f == os.DevNull {
+				continue
+			}
+			text, err := textfile.Read(f, textfile.MaxHAProxy)
 			if err != nil {
 				return err
 			}
+			content.Write(text)
+			if content.Len() > textfile.MaxHAProxy {
+				return fmt.Errorf("the files up to %s are larger than %s, the limit for all together", f, textfile.FormatSize(textfile.MaxHAProxy))
+			}
 			if len(text) > 0 {
-				r.files, r.content = append(r.files, f), r.content+string(text)
+				r.files = append(r.files, f)
 			}
 		}
 	}
+	r.content = content.String()
 	if len(r.files) == 0 {
 		return errors.New("its arguments name no configuration file")
 	}

@@ -98,15 +98,22 @@ func (p *Plan) text() string {
 	}
 	lines := slices.Clone(p.file.lines)
 	lines[len(lines)-1] += end // which the last one lacks, also if it is empty
-	for _, l := range slices.Backward(p.Added) {
-		text := l.indent + l.Text + end
-		if l.Old == "" {
-			lines = slices.Insert(lines, l.after+1, text)
-		} else {
-			lines[l.after] = text
+	var text strings.Builder
+	next := 0 // the first line of the old file that is neither written nor replaced
+	for _, l := range slices.SortedStableFunc(slices.Values(p.Added), compareLines) {
+		kept := l.after + 1
+		if l.Old != "" {
+			kept--
 		}
+		text.WriteString(strings.Join(lines[next:max(next, kept)], "") + l.indent + l.Text + end)
+		next = l.after + 1
 	}
-	return strings.TrimSuffix(strings.Join(lines, ""), end)
+	return strings.TrimSuffix(text.String()+strings.Join(lines[next:], ""), end)
+}
+
+// compareLines orders lines as in the new file: one that replaces a line comes before those that are added below it.
+func compareLines(a, b Line) int {
+	return cmp.Or(a.after-b.after, min(len(b.Old), 1)-min(len(a.Old), 1))
 }
 
 // String returns the lines to add as a diff, each section with its name and the line above the new one. If the operator
@@ -145,7 +152,7 @@ func (f *file) context(l Line) string {
 	if l.Old != "" {
 		return "  -    " + l.Old + "\n"
 	}
-	if slices.ContainsFunc(f.sections, func(s *section) bool { return s.lines[0].at == l.after }) {
+	if _, head := slices.BinarySearchFunc(f.sections, l.after, func(s *section, at int) int { return s.lines[0].at - at }); head {
 		return ""
 	}
 	text := []rune("       " + strings.TrimSpace(f.lines[l.after]))

@@ -1,6 +1,7 @@
 package haproxycfg
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -10,22 +11,34 @@ type file struct {
 	lines    []string // with their line ends
 	env      []string // HAProxy's environment
 	sections []*section
+
+	// Files have tens of thousands of sections, so nothing searches all of them for each one.
+	byName      map[sectionName]*section  // the first one of each name
+	defaults    map[string]*section       // the last defaults section of each name; "": of any name
+	byAddress   map[netip.AddrPort][]bind // the binds of one port
+	rangedBinds []bind                    // the binds of several ports
 }
+
+type sectionName struct{ kind, name string }
 
 // section is a section of the file.
 type section struct {
 	kind, name string
 	in         *file
-	lines      []line   // the first one names the section
-	defaults   *section // from which it inherits; may be nil
-	binds      []bind   // the TCP addresses where it gets clients; none if it is disabled
+	lines      []line            // the first one names the section
+	defaults   *section          // from which it inherits; may be nil
+	values     map[string]string // what value has found
+	binds      []bind            // the TCP addresses where it gets clients; none if it is disabled
 }
 
 var kinds = strings.Fields("global defaults frontend listen backend peers resolvers mailers userlist program cache " +
 	"http-errors ring log-forward log-profile fcgi-app crt-store traces acme")
 
 func parse(text string, env []string) *file {
-	f := &file{lines: strings.SplitAfter(text, "\n"), env: env}
+	f := &file{
+		lines: strings.SplitAfter(text, "\n"), env: env,
+		byName: map[sectionName]*section{}, defaults: map[string]*section{}, byAddress: map[netip.AddrPort][]bind{},
+	}
 	var current *section
 	depth := 0
 	for at, raw := range f.lines {
@@ -38,8 +51,7 @@ func parse(text string, env []string) *file {
 		case l.begins(".endif"):
 			depth--
 		case slices.Contains(kinds, w[0].text):
-			current = f.section(l)
-			f.sections = append(f.sections, current)
+			current = f.addSection(l)
 		case current != nil && !strings.HasPrefix(w[0].text, "."):
 			current.lines = append(current.lines, l)
 		}
@@ -47,23 +59,29 @@ func parse(text string, env []string) *file {
 	for _, s := range f.sections {
 		if (s.kind == "frontend" || s.kind == "listen") && s.own("disabled") == nil {
 			s.binds = s.readBinds()
+			f.indexBinds(s.binds)
 		}
 	}
 	return f
 }
 
-// section returns the section that begins with head. It inherits from the defaults that head names, or from the last ones.
-func (f *file) section(head line) *section {
+// addSection adds the section that begins with head. It inherits from the defaults that head names, or from the last ones.
+func (f *file) addSection(head line) *section {
 	s := &section{kind: head.word(0), name: head.word(1), in: f, lines: []line{head}}
 	from := ""
 	if i := slices.IndexFunc(head.words, func(w word) bool { return w.text == "from" }); i > 0 {
 		from = head.word(i + 1)
 	}
-	for _, d := range f.sections {
-		if d.kind == "defaults" && (d.name == from || from == "") && (s.kind != "defaults" || from != "") {
-			s.defaults = d
-		}
+	if s.kind != "defaults" || from != "" {
+		s.defaults = f.defaults[from]
 	}
+	if s.kind == "defaults" {
+		f.defaults[s.name], f.defaults[""] = s, s
+	}
+	if name := (sectionName{s.kind, s.name}); f.byName[name] == nil {
+		f.byName[name] = s
+	}
+	f.sections = append(f.sections, s)
 	return s
 }
 
@@ -79,8 +97,8 @@ func (f *file) variable(name string) string {
 
 // named returns the section of this kind and name; nil if there is none.
 func (f *file) named(name string, kinds ...string) *section {
-	for _, s := range f.sections {
-		if slices.Contains(kinds, s.kind) && s.name == name {
+	for _, kind := range kinds {
+		if s := f.byName[sectionName{kind, name}]; s != nil {
 			return s
 		}
 	}
@@ -99,12 +117,23 @@ func (s *section) own(words ...string) (found []line) {
 
 // value returns the word after this one in the section or in what it inherits; "" if there is none.
 func (s *section) value(of string) string {
-	for ; s != nil; s = s.defaults {
-		if l := s.own(of); l != nil {
-			return l[len(l)-1].word(1)
-		}
+	if s == nil {
+		return ""
 	}
-	return ""
+	value, known := s.values[of]
+	if known {
+		return value
+	}
+	if l := s.own(of); l != nil {
+		value = l[len(l)-1].word(1)
+	} else {
+		value = s.defaults.value(of)
+	}
+	if s.values == nil {
+		s.values = map[string]string{}
+	}
+	s.values[of] = value
+	return value
 }
 
 // title returns the section's kind and name, as in the file.

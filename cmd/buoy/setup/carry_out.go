@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -51,7 +52,7 @@ func (s *Setup) changeHAProxy(ctx context.Context, m *facts, p *plan) error {
 		return err
 	}
 	if len(p.haproxy.Added) > 0 {
-		s.say("  haproxy.cfg was changed; the old one is haproxy.cfg.before-buoy")
+		s.say("  haproxy.cfg was changed; the old one is %s", filepath.Base(m.haproxy.Backup))
 	}
 	if p.haproxy.Monitor != "" {
 		s.say("  HAProxy answers at %s", p.haproxy.Monitor)
