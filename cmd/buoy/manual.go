@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
 )
 
 // main writes the man pages and completions of release VERSION into a folder, for packages:
@@ -30,6 +33,7 @@ func writeManual(root *cobra.Command, version, folder string) error {
 	)
 	root.Use = "buoy COMMAND"
 	root.Long += "\n\n" + commandList(root)
+	describeFlags(root)
 	root.DisableAutoGenTag = true
 	header := &doc.GenManHeader{Section: "1", Source: "buoy " + version, Manual: "buoy"}
 	return errors.Join(completions, doc.GenManTree(root, header, folder))
@@ -45,4 +49,19 @@ func commandList(root *cobra.Command) string {
 		}
 	}
 	return list.String()
+}
+
+// describeFlags moves the flags of c and of its commands into their descriptions, because cobra would run each flag and its
+// text together.
+func describeFlags(c *cobra.Command) {
+	for _, child := range c.Commands() { // They come first, because they inherit flags of c.
+		describeFlags(child)
+	}
+	c.InitDefaultHelpFlag()
+	c.Long = cmp.Or(c.Long, c.Short) + output.FormatManOptions("OPTIONS", c.LocalFlags().FlagUsages()) +
+		output.FormatManOptions("GLOBAL OPTIONS", c.InheritedFlags().FlagUsages())
+	c.Use += " [flags]"
+	c.ResetFlags()
+	c.Flags().Bool("help", false, "") // Otherwise cobra adds it again.
+	c.Flags().Lookup("help").Hidden = true
 }
