@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 // Class tells whether another node could succeed where an attempt has failed.
@@ -50,12 +52,12 @@ func Errorf(c Class, format string, args ...any) error {
 	return &Error{Class: c, Err: fmt.Errorf(format, args...)}
 }
 
-// Error returns the operation and the cause.
+// Error returns the operation and the cause in one printable line: the cause may quote a proxy or a certificate.
 func (e *Error) Error() string {
 	if e.Op == "" {
-		return e.Err.Error()
+		return oneline.Clean(e.Err.Error())
 	}
-	return e.Op + ": " + e.Err.Error()
+	return oneline.Clean(e.Op + ": " + e.Err.Error())
 }
 
 // Unwrap returns the cause.

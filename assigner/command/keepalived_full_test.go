@@ -17,6 +17,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 // tutorialAssignIP and tutorialMaster are from DigitalOcean's "How To Set Up Highly Available HAProxy Servers with
@@ -235,5 +236,19 @@ func TestHolderProgramMayBeLate(t *testing.T) {
 	claims, _ := os.ReadFile(filepath.Join(dir, "claims"))
 	if err != nil || !out.Moved || len(claims) != 1 {
 		t.Errorf("Ensure = %+v, %v; %d claims", out, err, len(claims))
+	}
+}
+
+// TestHolderProgramMustPrintText: the instance is shown in the status, the history and alerts.
+func TestHolderProgramMustPrintText(t *testing.T) {
+	for _, printed := range []string{`\033[2Jlb1`, `lb\302\2331`, `lb\342\200\2561`, `lb\2331`} {
+		path := filepath.Join(t.TempDir(), "holder")
+		if err := os.WriteFile(path, []byte("#!/bin/sh\nprintf '"+printed+"'\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		h, err := newProvider(t, Options{Claim: []string{path}, Holder: []string{path}}).Holder(t.Context(), ip)
+		if err == nil || err.Error() != oneline.Clean(err.Error()) || !strings.Contains(err.Error(), "want one instance") {
+			t.Errorf("%s: %#v, %q", printed, h, err)
+		}
 	}
 }

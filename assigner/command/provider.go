@@ -63,8 +63,8 @@ func (p *Provider) Holder(ctx context.Context, ip netip.Addr) (assigner.Holding,
 		return assigner.Holding{}, err
 	}
 	name := strings.TrimSpace(out)
-	if len(strings.Fields(name)) > 1 || len(name) > 256 {
-		return assigner.Holding{}, fmt.Errorf("%s printed %q: want one instance or nothing", p.o.Holder[0], oneline.Of(out))
+	if len(strings.Fields(name)) > 1 || len(name) > 256 || oneline.Clean(name) != name {
+		return assigner.Holding{}, fmt.Errorf("%s printed %q: want one instance or nothing", p.o.Holder[0], shorten(name))
 	}
 	return assigner.Holding{Instance: name}, nil
 }
@@ -94,4 +94,9 @@ func (p *Provider) SelfTest(ctx context.Context, ip netip.Addr) error {
 	}
 	_, err := p.Holder(ctx, ip)
 	return err
+}
+
+// shorten returns the beginning of what a program has printed. Escape sequences stay, so that %q shows what is wrong.
+func shorten(output string) string {
+	return fmt.Sprintf("%.300s", strings.Join(strings.Fields(output), " "))
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 const (
@@ -36,7 +38,7 @@ func readGreeting(r io.Reader) (refusal string, err error) {
 	if !ok {
 		return "", errNoGreeting
 	}
-	return refusal, nil
+	return oneline.Clean(refusal), nil
 }
 
 // readLine reads byte by byte, because the bytes after the line belong to raft or HTTP. It cuts a line that is too

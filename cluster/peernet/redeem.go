@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 // redeemTimeout is for the whole exchange, at the new machine.
@@ -74,5 +76,9 @@ func ask(t *tls.Conn, request InviteRequest) (reply inviteReply, err error) {
 		return reply, err
 	}
 	err = json.NewDecoder(io.LimitReader(t, maxAnswer)).Decode(&reply)
+	config, files := reply.Answer.Config, reply.Answer.Files // These are stored as they are, and not shown.
+	reply.Answer.Files = nil
+	oneline.CleanFields(&reply, oneline.Clean)
+	reply.Answer.Config, reply.Answer.Files = config, files
 	return reply, err
 }

@@ -1,6 +1,10 @@
 package proxies
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
+)
 
 // Frontends is the state of HAProxy's frontends.
 type Frontends struct {
@@ -15,7 +19,7 @@ type Frontends struct {
 
 // add adds the frontend in this line.
 func (f *Frontends) add(c *columns) {
-	name := string(c[colName])
+	name := oneline.Clean(string(c[colName]))
 	f.Denied += c.number(colDeniedRequests) + c.number(colDeniedConns) + c.number(colDeniedSessions)
 	f.TCP = f.TCP || c.is(colMode, "tcp")
 	if c.is(colMode, "http") {

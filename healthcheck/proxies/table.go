@@ -7,6 +7,9 @@ import (
 	"hash/crc32"
 	"io"
 	"strconv"
+	"strings"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 // maxName limits the name of a backend in bytes, because all members store it.
@@ -130,13 +133,14 @@ func parseBackend(c *columns) backendLine {
 	}
 }
 
-// shorten returns a name of at most maxName bytes. A longer one ends with a checksum, so that names stay different.
+// shorten returns a printable name of at most maxName bytes. A longer one ends with a checksum, so that names stay different.
 func shorten(name []byte) string {
-	if len(name) <= maxName {
-		return string(name)
+	text := oneline.Clean(string(name))
+	if len(text) <= maxName {
+		return text
 	}
 	end := fmt.Sprintf("…%08x", crc32.ChecksumIEEE(name))
-	return string(name[:maxName-len(end)]) + end
+	return strings.ToValidUTF8(text[:maxName-len(end)], "") + end
 }
 
 // add adds the server in this line. After its start, HAProxy shows a server as "UP 1/3" until the first check has ended.

@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 func parse(t testing.TB, lines string) Table {
@@ -124,5 +126,19 @@ func BenchmarkParse(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		parse(b, lines)
+	}
+}
+
+func TestNamesStayText(t *testing.T) {
+	for _, name := range []string{"a\x1b[2J\u202e\x9b", strings.Repeat("ä", 100)} {
+		var c columns
+		c[colName] = []byte(name)
+		var f Frontends
+		f.add(&c)
+		for _, got := range append(f.Shut, parseBackend(&c).name) {
+			if got != oneline.Clean(got) {
+				t.Errorf("%q", got)
+			}
+		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 // quickTimeout bounds most calls. The others wait grace longer than the server, whose error is more
@@ -25,17 +27,26 @@ type remote struct {
 	url     string            // without the path
 	host    string            // of the Host header
 	explain func(error) error // adds a hint to the error of a request without an answer
+	local   bool              // it is this machine's daemon
+}
+
+// clean returns a text of the answer without control characters. Only this machine's daemon may lay out its texts in lines.
+func (r remote) clean(text string) string {
+	if r.local {
+		return oneline.CleanLines(text)
+	}
+	return oneline.Clean(text)
 }
 
 // get returns the answer to a GET request.
 func get[T any](ctx context.Context, r remote, path string, timeout time.Duration) (answer T, err error) {
-	err = r.do(ctx, http.MethodGet, path, nil, timeout, decode(&answer))
+	err = r.do(ctx, http.MethodGet, path, nil, timeout, r.decode(&answer))
 	return answer, err
 }
 
 // post returns the answer to a POST request. A nil body is none.
 func post[T any](ctx context.Context, r remote, path string, body any, timeout time.Duration) (answer T, err error) {
-	err = r.do(ctx, http.MethodPost, path, body, timeout, decode(&answer))
+	err = r.do(ctx, http.MethodPost, path, body, timeout, r.decode(&answer))
 	return answer, err
 }
 
@@ -70,21 +81,22 @@ func (r remote) do(ctx context.Context, method, path string, body any, timeout t
 		err = &causedError{fmt.Sprintf("no answer within %v", time.Since(start).Round(100*time.Millisecond)), errNoAnswer}
 	}
 	if err != nil {
-		return r.explain(err)
+		return r.explain(oneline.CleanError(err)) // It may quote a certificate.
 	}
 	defer drainBody(resp)
 	if resp.StatusCode != http.StatusOK {
-		return readError(resp)
+		return r.readError(resp)
 	}
 	return read(resp.Body)
 }
 
 // decode returns a function that decodes a JSON answer into out.
-func decode(out any) func(io.Reader) error {
+func (r remote) decode(out any) func(io.Reader) error {
 	return func(body io.Reader) error {
 		if err := json.NewDecoder(io.LimitReader(body, maxAnswer)).Decode(out); err != nil {
 			return fmt.Errorf("read the answer: %w", err)
 		}
+		oneline.CleanFields(out, r.clean)
 		return nil
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -30,7 +31,7 @@ func NewLocal(socket string) *Local {
 	}
 	client := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 	l := &Local{}
-	l.remote = remote{client, "http://localhost", "localhost", func(err error) error {
+	l.remote = remote{client: client, url: "http://localhost", host: "localhost", local: true, explain: func(err error) error {
 		if l.Absent != nil && errors.Is(err, fs.ErrNotExist) {
 			return l.Absent
 		}
@@ -125,6 +126,7 @@ func readProgress(r io.Reader, progress func(string)) error {
 	for {
 		var line progressLine
 		err := lines.Decode(&line)
+		oneline.CleanFields(&line, oneline.CleanLines)
 		switch {
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 			return errors.New("the daemon stopped before it was done; see its log, then try again")

@@ -90,7 +90,7 @@ func (p *Peers) Do(ctx context.Context, id, address string, r fsm.Request) (to s
 }
 
 func (p *Peers) member(id, address string) remote {
-	return remote{p.client, "http://" + joinHost(id, address), address, func(err error) error { return err }}
+	return remote{client: p.client, url: "http://" + joinHost(id, address), host: address, explain: func(err error) error { return err }}
 }
 
 // joinHost encodes the ID and the address as one host name. net/http reuses connections by host name, and

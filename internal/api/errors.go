@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 // problem is an encoded error. The HTTP status determines the Go type or, in a stream, Code.
@@ -71,7 +72,7 @@ func writeError(w http.ResponseWriter, err error) {
 }
 
 // readError returns the error in a response whose status is not 200.
-func readError(resp *http.Response) error {
+func (r remote) readError(resp *http.Response) error {
 	if resp.StatusCode == http.StatusNotFound {
 		return fsm.Refusef("the member at %s runs an older release of buoy, which cannot do this: upgrade it first", resp.Request.Host)
 	}
@@ -84,5 +85,6 @@ func readError(resp *http.Response) error {
 		p.Error = strings.TrimSpace("unexpected answer " + resp.Status + ": " + string(body))
 	}
 	p.Code = resp.StatusCode
+	oneline.CleanFields(&p, r.clean)
 	return p.toError()
 }

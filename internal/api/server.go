@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -172,6 +173,7 @@ func handle[R any](timeout time.Duration, do func(context.Context) (R, error)) h
 func readJSON(w http.ResponseWriter, r *http.Request, limit int64, v any) bool {
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit)).Decode(v)
 	if err == nil {
+		oneline.CleanFields(v, oneline.Clean)
 		return true
 	}
 	p := problem{Error: "the request is not the JSON expected: " + err.Error(), Code: http.StatusBadRequest}

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
@@ -165,8 +166,11 @@ func parseGeneric(u *url.URL) (target, error) {
 	return &webhook{name, to.String(), genericBody, redactor(secrets...)}, nil
 }
 
+// maxAnswer is how many characters of a server's answer are shown, with buoy's words around it.
+const maxAnswer = 600
+
 // redactor returns a function that replaces secrets in the errors of servers and libraries. Secrets of
-// fewer than four bytes stay, because they would match other text.
+// fewer than four bytes stay, because they would match other text. A server's words also become one printable line.
 func redactor(secrets ...string) func(error) error {
 	var pairs []string
 	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) })
@@ -182,6 +186,6 @@ func redactor(secrets ...string) func(error) error {
 		if wrapped, ok := errors.AsType[*url.Error](err); ok { // "Post "URL": cause"
 			err = wrapped.Err
 		}
-		return errors.New(r.Replace(err.Error()))
+		return errors.New(oneline.Within(r.Replace(err.Error()), maxAnswer))
 	}
 }

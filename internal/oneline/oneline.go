@@ -1,20 +1,23 @@
-// Package oneline makes text that others have written fit for a log and a status.
+// Package oneline makes text that others have written fit for a terminal, a log, a mail and a status. Callers clean
+// such text where it enters.
 package oneline
 
 import (
 	"slices"
 	"strings"
-	"unicode"
 )
 
 // longest is how many characters of a text are shown.
 const longest = 300
 
 // Of returns s in one line, without unprintable characters and cut to 300 characters.
-func Of(s string) string {
-	s = strings.Join(strings.FieldsFunc(s, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }), " ")
-	if r := []rune(s); len(r) > longest {
-		return string(r[:longest]) + "…"
+func Of(s string) string { return Within(s, longest) }
+
+// Within is like Of, with another number of characters.
+func Within(s string, length int) string {
+	s = strings.Join(strings.Fields(Clean(s)), " ")
+	if r := []rune(s); len(r) > length {
+		return string(r[:length]) + "…"
 	}
 	return s
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/notify"
 	"github.com/buoy-lb/buoy/internal/program"
 	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 const serviceDir = "/var/lib/buoy" // created by the shipped service
@@ -27,7 +28,7 @@ const serviceDir = "/var/lib/buoy" // created by the shipped service
 // configuration returns the warnings of the configuration, and checks that the daemon can read it. It was read as root.
 func (d *doctor) configuration(context.Context) []Finding {
 	const check = "configuration"
-	f, err := os.Open(d.Path)
+	f, err := textfile.Open(d.Path)
 	if err != nil {
 		return []Finding{wrong(check, err, "chmod 644 "+d.Path+"; it holds no secrets")}
 	}

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 // Plan is what buoy.yaml should say about HAProxy, and the lines that haproxy.cfg lacks for that.
@@ -141,7 +143,7 @@ func (p Plan) String() string {
 		}
 		section, above = l.Section, l.after
 	}
-	return b.String()
+	return oneline.CleanLines(b.String())
 }
 
 // width is that of a terminal.

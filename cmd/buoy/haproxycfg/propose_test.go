@@ -118,3 +118,11 @@ backend app
 		t.Errorf("ports %v, want %d without %d", got, open, closed)
 	}
 }
+
+func TestLinesOfTheFileStayText(t *testing.T) {
+	r := &Running{content: common + "frontend w\x1b[2Jw\n  bind :80 # \x1b]0;title\a\n  default_backend app\n"}
+	shown := r.Propose(Host{Private: netip.MustParseAddr("10.114.0.2"), Usable: func(string) bool { return true }}).String()
+	if strings.ContainsAny(shown, "\x1b\a") || !strings.Contains(shown, "title") {
+		t.Errorf("%q", shown)
+	}
+}

@@ -13,7 +13,7 @@ import (
 func Configuration(w io.Writer, path string, c *config.Config) {
 	fmt.Fprintf(w, "%s: ok\n", path)
 	say := func(label, format string, args ...any) {
-		paletteFor(w).entry(w, fmt.Sprintf("  %-10s ", label), fmt.Sprintf(format, args...))
+		Entry(w, fmt.Sprintf("  %-10s ", label), fmt.Sprintf(format, args...))
 	}
 	say("node", "%s of cluster %s, %s, at %s", c.Node.ID, c.Cluster, c.Node.Role, c.Node.Advertise)
 	if c.Node.Role == config.RoleBalancer {

@@ -4,15 +4,17 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 // Finding prints one finding of the doctor, and its remedy if there is one.
 func Finding(w io.Writer, state, check, found, remedy string) {
 	const label = "%s %-13s  "
 	p := paletteFor(w)
-	p.entry(w, fmt.Sprintf(label, p.finding(state, fmt.Sprintf("%-8s", state)), check), found)
+	p.entry(w, fmt.Sprintf(label, p.finding(state, fmt.Sprintf("%-8s", state)), check), oneline.CleanLines(found))
 	if remedy != "" {
-		p.entry(w, fmt.Sprintf(label, p.bold("remedy  "), ""), remedy)
+		p.entry(w, fmt.Sprintf(label, p.bold("remedy  "), ""), oneline.CleanLines(remedy))
 	}
 }
 

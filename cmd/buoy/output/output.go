@@ -14,6 +14,8 @@ import (
 	"os"
 
 	"golang.org/x/term"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 // Error prints the error that ended a command. An error without a text speaks through the exit code alone.
@@ -32,8 +34,9 @@ func Progress(w io.Writer, format string, args ...any) {
 	Entry(w, "buoy: ", fmt.Sprintf(format, args...))
 }
 
-// Entry prints text beside its label. On a terminal, it breaks the lines between words.
-func Entry(w io.Writer, label, text string) { paletteFor(w).entry(w, label, text) }
+// Entry prints text beside its label, without control characters: an error may quote a file or its name. On a terminal, it
+// breaks the lines between words.
+func Entry(w io.Writer, label, text string) { paletteFor(w).entry(w, label, oneline.CleanLines(text)) }
 
 // Steps returns a function that prints steps as Progress.
 func Steps(w io.Writer) func(step string) {

@@ -122,7 +122,7 @@ func (a *api) do(ctx context.Context, method, path string, order any) (Answer, b
 	u.RawQuery = query
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(text))
 	if err != nil {
-		return Answer{Message: err.Error()}, body{}
+		return Answer{Message: oneline.Of(err.Error())}, body{}
 	}
 	req.Header.Set("Authorization", "Bearer "+a.o.Token)
 	req.Header.Set("Content-Type", "application/json")
@@ -132,13 +132,14 @@ func (a *api) do(ctx context.Context, method, path string, order any) (Answer, b
 		a.updateLimits(status, header)
 	}
 	if err != nil {
-		return Answer{Message: err.Error()}, body{}
+		return Answer{Message: oneline.Of(err.Error())}, body{}
 	}
 	var b body
 	if err := json.Unmarshal(content, &b); err != nil {
 		return Answer{Status: status, ID: "not JSON", Message: oneline.Of(string(content))}, body{}
 	}
-	return Answer{Status: status, ID: oneline.Of(cmp.Or(b.ID, b.Error.Code)), Message: oneline.Of(cmp.Or(b.Message, b.Error.Message))}, b
+	oneline.CleanFields(&b, oneline.Of)
+	return Answer{Status: status, ID: cmp.Or(b.ID, b.Error.Code), Message: cmp.Or(b.Message, b.Error.Message)}, b
 }
 
 // send sends a request and returns the beginning of the answer's body. The status is 0 if there is no answer.
@@ -167,7 +168,7 @@ func (a *api) updateLimits(status int, header http.Header) {
 	}
 	if status == http.StatusTooManyRequests {
 		a.limits.Refused++
-		a.limits.RetryAfter = header.Get("Retry-After")
+		a.limits.RetryAfter = oneline.Of(header.Get("Retry-After"))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 const (
@@ -114,7 +115,7 @@ func (p *Probe) Run(ctx context.Context) (*Report, error) {
 	p.report.Restored = restoreErr == nil
 	p.report.Limits = p.api.limits
 	if d := p.difference(); d != nil {
-		p.report.Difference = d.trait
+		p.report.Difference = oneline.Of(d.trait)
 	}
 	p.report.summarise()
 	switch {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/ask"
 	"github.com/buoy-lb/buoy/internal/api"
+	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
@@ -103,7 +104,9 @@ func (s *Setup) mayChange() error {
 }
 
 // say prints a line for people, or several.
-func (s *Setup) say(format string, args ...any) { fmt.Fprintf(s.Out, format+"\n", args...) }
+func (s *Setup) say(format string, args ...any) {
+	fmt.Fprintln(s.Out, oneline.CleanLines(fmt.Sprintf(format, args...)))
+}
 
 // complete adds what a member lacks, and says what can be done next.
 func (s *Setup) complete(ctx context.Context, m *facts) error {

@@ -1,0 +1,80 @@
+package oneline
+
+import (
+	"reflect"
+	"strings"
+	"unicode"
+)
+
+// Clean returns s with a space in place of each unprintable character, such as an escape, a line end, or a mark that
+// reverses the direction of writing. Bytes that are not UTF-8 become U+FFFD, because some are controls to a terminal.
+func Clean(s string) string { return cleanExcept(s, "") }
+
+// CleanLines is like Clean, but keeps line ends and tabs. It is for buoy's own text that may quote others.
+func CleanLines(s string) string { return cleanExcept(s, "\n\t") }
+
+func cleanExcept(s, kept string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) || strings.ContainsRune(kept, r) {
+			return r
+		}
+		return ' '
+	}, s)
+}
+
+// CleanError returns an error that wraps err, and whose text is clean. It returns err itself if that is nil or clean.
+func CleanError(err error) error {
+	if err == nil || Clean(err.Error()) == err.Error() {
+		return err
+	}
+	return cleanedError{err}
+}
+
+type cleanedError struct{ error }
+
+func (e cleanedError) Error() string { return Clean(e.error.Error()) }
+
+func (e cleanedError) Unwrap() error { return e.error }
+
+// CleanFields applies clean to each string in what pointer points at, a value that has just been decoded. So a field that is
+// added to a message later cannot be forgotten.
+func CleanFields(pointer any, clean func(string) string) {
+	cleanValue(reflect.ValueOf(pointer).Elem(), clean)
+}
+
+func cleanValue(v reflect.Value, clean func(string) string) {
+	switch v.Kind() {
+	case reflect.String:
+		if v.CanSet() {
+			v.SetString(clean(v.String()))
+		}
+	case reflect.Pointer:
+		cleanValue(v.Elem(), clean)
+	case reflect.Struct:
+		for i := range v.NumField() {
+			// The fields of an embedded struct are decoded even if its type is not exported.
+			if field := v.Field(i); field.CanSet() || field.Kind() == reflect.Struct {
+				cleanValue(field, clean)
+			}
+		}
+	case reflect.Slice, reflect.Array:
+		for i := range v.Len() {
+			cleanValue(v.Index(i), clean)
+		}
+	case reflect.Map:
+		for _, key := range v.MapKeys() {
+			value := cleanCopy(v.MapIndex(key), clean)
+			v.SetMapIndex(key, reflect.Value{})
+			v.SetMapIndex(cleanCopy(key, clean), value)
+		}
+	default:
+	}
+}
+
+// cleanCopy returns a clean copy of a key or a value of a map, which cannot be changed in place.
+func cleanCopy(v reflect.Value, clean func(string) string) reflect.Value {
+	copied := reflect.New(v.Type()).Elem()
+	copied.Set(v)
+	cleanValue(copied, clean)
+	return copied
+}
