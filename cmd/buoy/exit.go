@@ -19,6 +19,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/daemon"
 	"github.com/buoy-lb/buoy/internal/notify"
 	"github.com/buoy-lb/buoy/internal/textfile"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // The exit codes of all commands.
@@ -69,7 +70,7 @@ func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
 func exactly(n int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != n {
-			return fmt.Errorf("found %d arguments, wanted %d: %s", len(args), n, cmd.UseLine())
+			return fmt.Errorf("found %s, wanted %d: %s", view.FormatCount(len(args), "argument"), n, cmd.UseLine())
 		}
 		return nil
 	}

@@ -23,12 +23,13 @@ func newHistoryCommand(g *globals) *cobra.Command {
 		Short: "Show past moves of the address: when, why, and how long each stage took",
 		Long: `Show the last hundred moves of the address, newest last.
 
-    DETECT   from the fault, or the old leader's last heartbeat, until it was detected
+    DETECT   from the fault, or the leader's last heartbeat, until detected
     ELECT    from then until the new leader could act
+    BRIDGE   from then while the bridge served the clients, if it did
     CLAIM    from then until the cloud had accepted the move
-    CONFIRM  from then until the cloud showed the address at its new holder
+    CONFIRM  from then until the cloud showed the new holder
 
-TOTAL includes the time for which the bridge kept the address where it was.
+TOTAL is their sum. A narrow terminal shows only that.
 
 All members have the same history. It survives restarts.`,
 		Example: `  buoy history

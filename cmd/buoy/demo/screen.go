@@ -106,8 +106,12 @@ func outageText(o sandbox.Outage) string {
 // stagesText returns how long each stage of a move took.
 func stagesText(t view.Transition) string {
 	s := t.StagesMS
-	return fmt.Sprintf("detect %.1f + elect %.1f + claim %.1f + confirm %.1f = %.1f ms (%s)",
-		s.Detect, s.Elect, s.Claim, s.Confirm, s.Total, t.Reason)
+	bridge := ""
+	if s.Bridge > 0 {
+		bridge = fmt.Sprintf("bridge %.1f + ", s.Bridge)
+	}
+	return fmt.Sprintf("detect %.1f + elect %.1f + %sclaim %.1f + confirm %.1f = %.1f ms (%s)",
+		s.Detect, s.Elect, bridge, s.Claim, s.Confirm, s.Total, t.Reason)
 }
 
 // explain prints what to try while --keep leaves the sandbox running.

@@ -12,7 +12,8 @@ import (
 type table [][]string
 
 // lines returns the rows with aligned columns. While a line is longer than width (0: unlimited), it leaves out the
-// columns in optional, one after another, and then breaks the text of the last column.
+// columns in optional, one after another, and then breaks the text of the last column. Names with spaces between them are
+// left out together.
 func (t table) lines(width int, optional ...string) []string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -34,10 +35,18 @@ func (t table) lines(width int, optional ...string) []string {
 		}
 		return lines
 	}
-	column := slices.Index(t[0], optional[0])
+	return t.without(strings.Fields(optional[0])...).lines(width, optional[1:]...)
+}
+
+// without returns the table without the columns of these names.
+func (t table) without(names ...string) table {
 	smaller := make(table, len(t))
 	for i, row := range t {
-		smaller[i] = slices.Delete(slices.Clone(row), column, column+1)
+		for column, cell := range row {
+			if !slices.Contains(names, t[0][column]) {
+				smaller[i] = append(smaller[i], cell)
+			}
+		}
 	}
-	return smaller.lines(width, optional[1:]...)
+	return smaller
 }
