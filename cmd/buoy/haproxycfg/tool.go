@@ -2,6 +2,7 @@ package haproxycfg
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/buoy-lb/buoy/internal/oneline"
@@ -47,24 +48,55 @@ func pattern(sentences ...string) *regexp.Regexp {
 	return regexp.MustCompile(`(?im)` + strings.ReplaceAll(strings.Join(sentences, "|"), " ", gap))
 }
 
+// cues are parts of words. Each sentence of clearly and anywhere has one.
+var cues = strings.Fields("file config .cfg edit modif change touch alter generated {{ {% <% _version _md5hash " +
+	strings.NewReplacer("(", "", ")", "", "|", " ").Replace(tools))
+
+// longestSentence is over how many lines of comments a sentence may stretch.
+const longestSentence = 5
+
+// dropUnrelated replaces the comments that are far from any cue with a full stop. The patterns take more than a second for
+// each megabyte.
+func dropUnrelated(comments []string) {
+	var written []int
+	for i, comment := range comments {
+		if comment != "" {
+			written = append(written, i)
+		}
+	}
+	related := make([]bool, len(written))
+	for n, i := range written {
+		lower := strings.ToLower(comments[i])
+		if slices.ContainsFunc(cues, func(cue string) bool { return strings.Contains(lower, cue) }) {
+			for near := max(n-longestSentence, 0); near <= min(n+longestSentence, len(written)-1); near++ {
+				related[near] = true
+			}
+		}
+	}
+	for n, i := range written {
+		if !related[n] {
+			comments[i] = "."
+		}
+	}
+}
+
 // tool returns the index of the line that says that a tool writes the file, and what it says; "" if there is none.
 func (f *file) tool() (at int, says string) {
-	var comments strings.Builder
-	top := -1 // where the comments above the first section end
+	comments := make([]string, len(f.lines))
+	first := len(f.lines) // the line where the first section begins
 	for i, l := range f.lines {
 		words, comment := split(l)
-		if len(words) > 0 && top < 0 {
-			top = comments.Len()
+		if len(words) > 0 {
+			first = min(first, i)
 		}
 		if strings.Contains(strings.ToLower(l), "dataplaneapi") {
 			return i, "dataplaneapi"
 		}
-		comments.WriteString(strings.TrimRight(comment, "\r\n") + "\n")
+		comments[i] = strings.TrimRight(comment, "\r\n")
 	}
-	text := comments.String()
-	if top < 0 {
-		top = len(text)
-	}
+	dropUnrelated(comments[first:])
+	text := strings.Join(comments, "\n") + "\n"
+	top := len(strings.Join(comments[:first], "\n"))
 	for _, search := range []struct {
 		what *regexp.Regexp
 		in   string
