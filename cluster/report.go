@@ -10,6 +10,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // SetHealth sets the results of the local checks, and whether systemd is starting a failed balancer again. detect is how
@@ -95,9 +96,7 @@ func (n *Node) Contact() fsm.Contact {
 		Member: member, Report: report, Hint: n.hint.Load(), Bridge: n.bridge.Load(), Founders: n.Members.Founders(),
 		BalancerBegins: true,
 	}
-	for _, f := range n.cfg.Warnings() {
-		c.Warnings, c.Codes = append(c.Warnings, f.Text), append(c.Codes, string(f.Code))
-	}
+	view.AddFindings(&c, n.cfg.Warnings())
 	c.LeaderID, c.LeaderAddress = n.replica.Leader()
 	return c
 }

@@ -137,6 +137,7 @@ type Status struct {
 
 	Weight  int           // the check adds it to the priority now
 	Output  string        // of the latest run
+	Cause   string        // why a check of HAProxy fails or warns, as one of fsm's causes; otherwise ""
 	Process int           // of the latest run that knew it
 	Since   time.Time     // when this status began; zero before the first result
 	Unit    string        // the systemd service whose process has ended and so caused this status; "" otherwise
@@ -144,7 +145,7 @@ type Status struct {
 }
 
 // Equal reports whether two statuses are the same except for what may differ after each run: NoServer, Unserved, Service,
-// MissingTotal, Output, Process, Unit and Detect.
+// MissingTotal, Output, Cause, Process, Unit and Detect.
 func (s Status) Equal(o Status) bool {
 	return s.Name == o.Name && s.Known == o.Known && s.OK == o.OK && s.Fault == o.Fault && s.Warn == o.Warn &&
 		s.Weight == o.Weight && s.Since.Equal(o.Since) && slices.Equal(s.Missing, o.Missing)

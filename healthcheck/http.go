@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // HTTP is the kind `http`: a GET of URL returns one of the expected status codes.
@@ -36,7 +38,7 @@ func (h *HTTP) judge(status int, err error) Result {
 	case err != nil:
 		return Result{Cause: "refused", Output: err.Error()}
 	case slices.Contains(h.SoftStatus, status):
-		return Result{State: SoftFailure, Cause: causeBackends, Weight: h.SoftWeight, Output: "no backends: " + text}
+		return Result{State: SoftFailure, Cause: fsm.CauseNoBackends, Weight: h.SoftWeight, Output: "no backends: " + text}
 	case slices.Contains(h.Status, status), len(h.Status) == 0 && status/100 == 2:
 		return Result{State: Healthy, Output: text}
 	case len(h.Status) == 0:

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // flood opens connections to address, 30 a second, until the test ends.
@@ -45,7 +47,7 @@ func TestLimitsMoveNothing(t *testing.T) {
 			o := h.observe()
 			o.undisturbed(func() {
 				flood(t, h.www)
-				h.eventually("the limit is seen", func() bool { return o.count(because(causeSaturated)) > 5 })
+				h.eventually("the limit is seen", func() bool { return o.count(because(fsm.CauseSaturated)) > 5 })
 			})
 		})
 	}
@@ -58,7 +60,7 @@ func TestFullBindMovesNothing(t *testing.T) {
 	o := h.observe()
 	o.undisturbed(func() {
 		h.hold(3, "tcp", h.other, "")
-		h.eventually("the limit is seen", func() bool { return o.count(because(causeSaturated)) > 5 })
+		h.eventually("the limit is seen", func() bool { return o.count(because(fsm.CauseSaturated)) > 5 })
 	})
 }
 
@@ -70,7 +72,7 @@ func TestFullFrontendHidesNoDeadOne(t *testing.T) {
 	h.hold(1, "tcp", h.other, "")
 	o.undisturbed(func() {})
 	h.admin("shutdown frontend www")
-	o.failsBy(causeDataPath)
+	o.failsBy(fsm.CauseDataPath)
 }
 
 func TestReloadsDuringGrace(t *testing.T) {

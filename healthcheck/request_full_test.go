@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // TestOptionalMonitor: if haproxy.cfg has lost its monitor-uri, the application answers, perhaps late. That is a fault
@@ -23,10 +25,10 @@ func TestOptionalMonitor(t *testing.T) {
 		return c.Check(ctx)
 	}
 	for _, path := range []string{"/lost", "/hold"} {
-		if r := check(path, false); r.State != HardFailure || r.Cause != causeDataPath {
+		if r := check(path, false); r.State != HardFailure || r.Cause != fsm.CauseDataPath {
 			t.Errorf("%s: %+v, want a hard failure", path, r)
 		}
-		if r := check(path, true); r.State != SoftFailure || r.Cause != causeMonitor || r.Weight != 0 || !strings.Contains(r.Output, "run sudo buoy setup again") {
+		if r := check(path, true); r.State != SoftFailure || r.Cause != fsm.CauseMonitorURL || r.Weight != 0 || !strings.Contains(r.Output, "run sudo buoy setup again") {
 			t.Errorf("%s is optional: %+v, want a warning", path, r)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 func TestHungAndAwake(t *testing.T) {
@@ -25,7 +27,7 @@ func TestHungAndAwake(t *testing.T) {
 	h.signal(h.cmd.Process.Pid, syscall.SIGCONT)
 
 	h.signal(worker, syscall.SIGSTOP)
-	o.failsBy(causeHung)
+	o.failsBy(fsm.CauseHung)
 	h.signal(worker, syscall.SIGCONT)
 	o.becomes("ok", ok)
 	if n := o.count(certain); n > 0 {
@@ -49,7 +51,7 @@ func TestSoftStop(t *testing.T) {
 		h.hold(1, "tcp", h.www, "GET /hold HTTP/1.1\r\nHost: x\r\n\r\n")
 		h.waitGood()
 		h.signal(h.cmd.Process.Pid, syscall.SIGUSR1)
-		o.failsBy(causeGone)
+		o.failsBy(fsm.CauseGone)
 		if err := syscall.Kill(h.cmd.Process.Pid, 0); err != nil {
 			t.Errorf("the process was to drain, not to end: %v", err)
 		}
@@ -59,7 +61,7 @@ func TestSoftStop(t *testing.T) {
 		h := startHAProxy(t, "grace 60s", "-db")
 		o := h.observe()
 		h.signal(h.cmd.Process.Pid, syscall.SIGUSR1)
-		o.failsBy(causeStopping)
+		o.failsBy(fsm.CauseStopping)
 	})
 }
 
@@ -68,11 +70,11 @@ func TestFrontendTakenDown(t *testing.T) {
 	h := startHAProxy(t, "", "-W")
 	o := h.observe()
 	h.admin("disable frontend www") // refuses
-	o.failsBy(causeDataPath)
+	o.failsBy(fsm.CauseDataPath)
 	h.admin("enable frontend www")
 	o.becomes("ok", ok)
 	h.admin("shutdown frontend www") // the master keeps the listener, but does not accept
-	o.failsBy(causeDataPath)
+	o.failsBy(fsm.CauseDataPath)
 }
 
 func TestE2ESixtyReloadsUnderLoad(t *testing.T) {
@@ -175,9 +177,9 @@ func TestExhaustion(t *testing.T) {
 		sessions     int
 		network      string
 	}{
-		"global maxconn":     {"set maxconn global 10", causeSaturated, 12, "tcp"},
-		"frontend maxconn":   {"set maxconn frontend www 10", causeSaturated, 12, "tcp"},
-		"stats socket slots": {"", causeSocket, 10, "unix"},
+		"global maxconn":     {"set maxconn global 10", fsm.CauseSaturated, 12, "tcp"},
+		"frontend maxconn":   {"set maxconn frontend www 10", fsm.CauseSaturated, 12, "tcp"},
+		"stats socket slots": {"", fsm.CauseSocket, 10, "unix"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

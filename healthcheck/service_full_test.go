@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // TestSocketIsLost: HAProxy serves on, so this is a warning. Its end is noticed at once, also after a reload and by a
@@ -67,7 +69,7 @@ func TestSocketIsNoLongerConfigured(t *testing.T) {
 	}
 	worker := o.status().Process
 	h.signal(worker, syscall.SIGUSR1)
-	o.failsBy(causeGone)
+	o.failsBy(fsm.CauseGone)
 	if err := syscall.Kill(worker, 0); err != nil {
 		t.Errorf("the process was to serve its last client, not to end: %v", err)
 	}

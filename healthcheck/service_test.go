@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // lost says how the statistics socket of a HAProxy that serves gets lost.
@@ -55,7 +57,7 @@ func TestSocketIsForbidden(t *testing.T) {
 	asUser(t, func() {
 		for name, c := range map[string]*HAProxy{"known": known, "restarted": restarted} {
 			r := within(t, time.Minute, c)
-			if r.Cause != causeSocket || !strings.Contains(r.Output, "permission denied: add buoy to the group") {
+			if r.Cause != fsm.CauseSocket || !strings.Contains(r.Output, "permission denied: add buoy to the group") {
 				t.Errorf("%s: got %+v, want a warning that names the remedy", name, r)
 			}
 		}
@@ -63,7 +65,7 @@ func TestSocketIsForbidden(t *testing.T) {
 		h.signal(worker.pid, syscall.SIGKILL)
 		eventually(t, "HAProxy has ended", func() bool { return !worker.running() })
 		for name, c := range map[string]*HAProxy{"known": known, "restarted": restarted} {
-			if r := within(t, time.Minute, c); r.Cause != causeGone {
+			if r := within(t, time.Minute, c); r.Cause != fsm.CauseGone {
 				t.Errorf("%s: got %+v, want a fault", name, r)
 			}
 		}

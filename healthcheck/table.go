@@ -204,10 +204,10 @@ func (h *HAProxy) addBackends(r Result, s socketResult, monitorFails bool) Resul
 	r.Service, r.Missing, r.MissingTotal = &service, t.missing[:min(len(t.missing), fsm.MaxNames)], len(t.missing)
 	switch {
 	case r.State == Healthy && t.overdue(time.Now()):
-		r.State, r.Cause = SoftFailure, causeTable
+		r.State, r.Cause = SoftFailure, fsm.CauseTable
 		r.Output = "backends: HAProxy does not list them in time, so buoy does not notice a lost one; see whether it is overloaded"
 	case r.State == Healthy && t.servers.TooMany():
-		r.State, r.Cause = SoftFailure, causeTable
+		r.State, r.Cause = SoftFailure, fsm.CauseTable
 		r.Output = fmt.Sprintf("backends: %d with %d servers are beyond buoy's limit of %d and %d, so it notices a lost one late; divide the sites among several clusters",
 			t.servers.Backends, t.servers.Count, proxies.MaxBackends, proxies.MaxServers)
 	case r.State != HardFailure && s.answer == answered && len(t.missing) > 0:

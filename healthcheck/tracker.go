@@ -105,8 +105,8 @@ func (t tracker) step(r Result, now time.Time) tracker {
 
 	old := t.status
 	t.status = t.judge(now)
-	t.status.Output, t.status.NoServer = r.Output, r.NoServer || r.Cause == causeBackends
-	t.status.Process = cmp.Or(r.Process, old.Process)
+	t.status.Output, t.status.NoServer = r.Output, r.NoServer || r.Cause == fsm.CauseNoBackends
+	t.status.Process, t.status.Cause = cmp.Or(r.Process, old.Process), t.cause(r, old.Cause)
 	t.status.Missing, t.status.MissingTotal, t.status.Service = r.Missing, r.MissingTotal, t.service(r)
 	if !t.status.Equal(old) {
 		t.status.Since, t.status.Unit, t.status.Detect = now, r.Unit, 0
@@ -123,6 +123,23 @@ func (t tracker) step(r Result, now time.Time) tracker {
 		t.agreed = now
 	}
 	return t
+}
+
+// cause returns why a check of HAProxy fails or warns after the result r. Until Rise results have passed, the former cause
+// stays.
+func (t tracker) cause(r Result, former string) string {
+	if _, asksHAProxy := t.spec.Checker.(*HAProxy); !asksHAProxy || t.spec.Reverse {
+		return ""
+	}
+	switch {
+	case !t.passing() && r.State == HardFailure:
+		return r.Cause
+	case !t.passing():
+		return former
+	case t.status.Warn:
+		return t.soft.cause
+	}
+	return ""
 }
 
 // service returns the Service of r, with what follows from the series of results.
@@ -177,7 +194,7 @@ func (t tracker) judge(now time.Time) Status {
 	pass, w := t.passing(), t.spec.Weight
 	s := t.status
 	s.Known, s.OK, s.Weight = true, pass != t.spec.Reverse, 0
-	s.Unserved = t.soft.cause == causeBackends && now.Sub(t.soft.since) >= unservedDelay
+	s.Unserved = t.soft.cause == fsm.CauseNoBackends && now.Sub(t.soft.since) >= unservedDelay
 	s.Fault = w == 0 && !s.OK
 	if pass == (w > 0) {
 		s.Weight = w
@@ -208,7 +225,7 @@ func (t tracker) nextCondition(r Result, now time.Time) condition {
 
 // aboutServers reports whether a soft condition with this cause says that servers are missing.
 func aboutServers(cause string) bool {
-	return cause == causeBackends || cause == causeChecked || cause == causeRule
+	return cause == fsm.CauseNoBackends || cause == fsm.CauseNoChecked || cause == fsm.CauseMonitorFail
 }
 
 // condition is the current soft condition; the zero value is none.

@@ -78,8 +78,8 @@ func (n *Manager) refuseCopy(ctx context.Context, c fsm.Contact) error {
 func (n *Manager) copied(name, one, other string) error {
 	addresses := []string{one, other}
 	slices.Sort(addresses)
-	f := view.Warning(fmt.Sprintf("%s runs on two machines, at %s and at %s, with copies of one data directory", name, addresses[0], addresses[1]),
-		"stop buoy on one of them, move its data directory away, and let it join as a new node")
+	f := view.Warning(view.CopiedData, fmt.Sprintf("%s runs on two machines, at %s and at %s, with copies of one data directory", name, addresses[0], addresses[1]),
+		"stop buoy on one of them, move its data directory away, and let it join as a new node").About(name)
 	if n.Warnings.Add(name+" copied", f, copyFor) {
 		n.Log.Warn("two machines use copies of one data directory", "member", name, "addresses", addresses)
 	}
@@ -96,7 +96,7 @@ func (n *Manager) WarnIfRestored(c fsm.Contact) {
 	if before.Boot == "" || before.Boot == c.Boot || c.LastIndex >= before.AppliedIndex {
 		return
 	}
-	n.Warnings.Add(c.ID+" restored", view.Warning(c.Name+" has lost entries that it had applied, as if its data directory had been restored from a backup",
-		`stop buoy there, move the data directory away, start buoy, and run "buoy join --replace ADDR" with the address of another member`), restoredFor)
+	n.Warnings.Add(c.ID+" restored", view.Warning(view.CopiedData, c.Name+" has lost entries that it had applied, as if its data directory had been restored from a backup",
+		`stop buoy there, move the data directory away, start buoy, and run "buoy join --replace ADDR" with the address of another member`).About(c.Name), restoredFor)
 	n.Log.Warn("a member has lost entries that it had applied", "member", c.Name, "last", c.LastIndex, "applied", before.AppliedIndex)
 }

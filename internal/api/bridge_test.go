@@ -3,6 +3,7 @@ package api_test
 import (
 	"context"
 	"io"
+	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,7 +21,7 @@ func TestBridgeReports(t *testing.T) {
 	go func() { done <- local.Bridge(ctx, states) }()
 	for _, s := range []fsm.Bridge{{Ready: true}, {Ready: true, Serving: true, Target: "lb2", Connections: 214}} {
 		states <- s
-		if got := <-node.bridges; got == nil || *got != s {
+		if got := <-node.bridges; got == nil || !reflect.DeepEqual(*got, s) {
 			t.Errorf("got %+v, want %+v", got, s)
 		}
 	}

@@ -75,7 +75,8 @@ func (a *Alerts) Warnings(node string) (warnings []view.Finding) {
 	defer a.mu.Unlock()
 	for _, d := range a.destinations {
 		if failure := d.failure.Load(); failure != nil {
-			warnings = append(warnings, view.Warning(fmt.Sprintf("%s cannot send an alert: %s", node, *failure), ""))
+			warnings = append(warnings, view.Warning(view.CannotAlert, fmt.Sprintf("%s cannot send an alert: %s", node, *failure),
+				`correct that, and try it there with "buoy alert test"`).About(node))
 		}
 	}
 	return warnings

@@ -48,7 +48,7 @@ func TestUndeliveredAlertIsAWarningUntilOneGetsThrough(t *testing.T) {
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		const want = "lb1 cannot send an alert: fake://target: refused"
-		if got := a.Warnings("lb1"); len(got) != 1 || got[0].Text != want {
+		if got := a.Warnings("lb1"); len(got) != 1 || got[0].Fact() != want {
 			t.Errorf("%+v, want %q", got, want)
 		}
 		target.fault.Store(nil)

@@ -45,9 +45,7 @@ func (s Status) clientErrors(ip Address, holder Member) Finding {
 	case v.NoServer:
 		fact = fmt.Sprintf("%s is on %s, but no balancer has a working server behind it", ip.IP, holder.ID)
 	}
-	f := Degraded(fact, remedy).About(NoServer, holder.ID)
-	f.Address = ip.IP
-	return f
+	return Degraded(NoServer, fact, remedy).About(holder.ID).At(ip.IP)
 }
 
 // describeErrors returns what is wrong with a holder whose Verdict is red, as the end of a sentence about that holder.
@@ -146,7 +144,7 @@ func explainPriorities(holder Member, v fsm.Verdict) (setting, advice string) {
 // ofBackends returns the warnings about the backends of the holders, and about what the standbys lack.
 func (s Status) ofBackends() (found []Finding) {
 	add := func(member, fact, remedy string) {
-		f := Warning(fact, remedy).About(Backends, member)
+		f := Warning(Backends, fact, remedy).About(member)
 		if !slices.Contains(found, f) { // several addresses may have the same holder
 			found = append(found, f)
 		}
@@ -159,7 +157,7 @@ func (s Status) ofBackends() (found []Finding) {
 		if len(v.Errors) > 0 && !v.NoServer {
 			add(ip.Holder, fmt.Sprintf("requests for %s fail on %s", listNames(v.Errors), ip.Holder), "if clients need that, start its servers")
 		}
-		if len(v.NeverOpen) > 0 {
+		if _, portsChanged := s.find(ip.Holder, PortsChanged); len(v.NeverOpen) > 0 && !portsChanged {
 			add(ip.Holder, fmt.Sprintf("nothing listens at %s on %s", listNames(v.NeverOpen), ip.Holder), "add a bind line to haproxy.cfg, or correct ports in buoy.yaml")
 		}
 		for _, m := range s.Members {

@@ -1,8 +1,12 @@
 package view
 
 import (
+	"cmp"
 	"net/netip"
+	"slices"
 	"strings"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // Health sums up a status in one word, or says how bad a Finding is.
@@ -17,76 +21,134 @@ const (
 	HealthDegraded Health = "degraded"
 )
 
-// Code says what a Finding is about. Programs use it, because texts may change.
-type Code string
-
-// The codes on which something depends.
-const (
-	Unanswered  Code = "unanswered"   // Member does not answer
-	Ineligible  Code = "ineligible"   // Member may not have an address, and its checks do not say why
-	Unserved    Code = "unserved"     // Member has an address, but its clients get no answer
-	NoServer    Code = "no_server"    // Member has Address, and its clients get errors
-	Backends    Code = "backends"     // some requests fail at Member, backup servers answer there, or it lacks what clients use
-	Bridged     Code = "bridged"      // others serve the clients of Member
-	FailedCheck Code = "check"        // of Member: it fails, or passes with a warning
-	Differs     Code = "differs"      // the configurations of Member and of this node
-	Unconfirmed Code = "unconfirmed"  // the cloud does not confirm the holder of Address
-	CannotWrite Code = "cannot_write" // Member cannot write to the cloud
-	Contested   Code = "contested"    // another client keeps moving Address away
-
-	// About the way of clients.
-	ClientsCutOff       Code = "clients_cut_off"      // Member has Address, and its clients do not reach it
-	PubliclyUnreachable Code = "publicly_unreachable" // clients would not reach Member
-	ConnectionsLost     Code = "connections_lost"     // Member loses probes that another balancer does not lose
-
-	// About the machine of Member.
-	Disk        Code = "disk"        // it is full
-	Clock       Code = "clock"       // it is wrong
-	Names       Code = "dns"         // it resolves no names
-	Certificate Code = "certificate" // clients get one that has ended, or will soon
-)
-
-// Finding is something that an operator should know or do. Whoever notices it makes it; the status, the page, alerts
-// and buoy doctor show it.
+// Finding is something that an operator should know or do. The part that notices the fault makes the Finding. The status,
+// the page, alerts and metrics show it, buoy doctor adds its own, and buoy setup offers the Repair.
 type Finding struct {
 	Health Health `json:"health"` // HealthWarning or HealthDegraded
-	// Text is the fact and, after a semicolon, the Remedy, if one is known.
+	// Text is the fact and, after a semicolon, the Remedy.
 	Text string `json:"text"`
 	Code Code   `json:"code,omitempty"`
-	// Member is the name of the member, and Address the floating IP, that it is about.
+	// Member is the name of the member, and Address the floating IP, that the Finding is about.
 	Member  string     `json:"member,omitempty"`
 	Address netip.Addr `json:"address,omitzero"`
-	Remedy  string     `json:"remedy,omitempty"`
+	// Remedy says what to do. Commands in it stand in double quotes, and nothing else does. It is empty while buoy is
+	// ending the fault by itself.
+	Remedy string `json:"remedy,omitempty"`
+	// Command is the first command of the Remedy.
+	Command string `json:"command,omitempty"`
+	// Repair is what `buoy setup` on Member can do about the fault.
+	Repair Repair `json:"repair,omitempty"`
+	// Details are the raw errors behind the fact. The status leaves them out; buoy doctor and the page's fold show them.
+	Details string `json:"details,omitempty"`
 }
 
-// Warning returns a Finding that does not concern the clients yet. remedy may be empty.
-func Warning(fact, remedy string) Finding {
-	f := Finding{Health: HealthWarning, Text: fact, Remedy: remedy}
+// Repair is a change that `buoy setup` can make on its own machine.
+type Repair string
+
+// The repairs, in the order in which setup makes them.
+const (
+	RepairAddress        Repair = "add_address"     // restart buoy-address@ for Finding.Address
+	RepairStartHAProxy   Repair = "start_haproxy"   // start haproxy.service
+	RepairRestartHAProxy Repair = "restart_haproxy" // restart haproxy.service
+	RepairPorts          Repair = "update_ports"    // write the ports of haproxy.cfg, and a monitor URL there, into buoy.yaml
+	RepairHAProxyLines   Repair = "haproxy_lines"   // add the stats socket and the monitor-uri to haproxy.cfg
+	RepairBridgeLines    Repair = "bridge_lines"    // bring the bridge's lines in haproxy.cfg up to date, and reload HAProxy
+	RepairStartBridge    Repair = "start_bridge"    // start buoy-bridge.service
+)
+
+// Warning returns a Finding that does not concern the clients yet.
+func Warning(code Code, fact, remedy string) Finding {
+	f := Finding{Health: HealthWarning, Code: code, Text: fact, Remedy: remedy}
 	if remedy != "" {
 		f.Text += "; " + remedy
+	}
+	parts := f.RemedyParts()
+	if i := slices.IndexFunc(parts, func(p RemedyPart) bool { return p.IsCommand }); i >= 0 {
+		f.Command = parts[i].Text
 	}
 	return f
 }
 
-// Degraded is like Warning, for what the clients notice.
-func Degraded(fact, remedy string) Finding {
-	f := Warning(fact, remedy)
+// Degraded returns a Finding that the clients notice.
+func Degraded(code Code, fact, remedy string) Finding {
+	f := Warning(code, fact, remedy)
 	f.Health = HealthDegraded
 	return f
 }
 
 // About returns f as a Finding about member.
-func (f Finding) About(code Code, member string) Finding {
-	f.Code, f.Member = code, member
+func (f Finding) About(member string) Finding {
+	f.Member = member
 	return f
 }
 
-// ParseWarning returns the Finding that another member has sent as a text. It is for nothing else: this process knows the
-// remedies of its own findings.
-func ParseWarning(text string) Finding {
-	fact, remedy, _ := strings.Cut(text, "; ")
-	return Warning(fact, remedy)
+// At returns f as a Finding about the floating IP ip.
+func (f Finding) At(ip netip.Addr) Finding {
+	f.Address = ip
+	return f
+}
+
+// WithRepair returns f with what `buoy setup` can do about it.
+func (f Finding) WithRepair(r Repair) Finding {
+	f.Repair = r
+	return f
+}
+
+// WithDetails returns f with the raw errors behind it.
+func (f Finding) WithDetails(details string) Finding {
+	f.Details = details
+	return f
 }
 
 // Fact returns the text without the remedy.
 func (f Finding) Fact() string { return strings.TrimSuffix(f.Text, "; "+f.Remedy) }
+
+// RemedyPart is a piece of a remedy: either words, or a command without its quotes.
+type RemedyPart struct {
+	Text      string
+	IsCommand bool
+}
+
+// RemedyParts splits the remedy into words and commands.
+func (f Finding) RemedyParts() (parts []RemedyPart) {
+	pieces := strings.Split(f.Remedy, `"`)
+	if len(pieces)%2 == 0 { // A path or a name has brought a quote of its own, so no piece is certainly a command.
+		return []RemedyPart{{Text: f.Remedy}}
+	}
+	for i, text := range pieces {
+		if text != "" {
+			parts = append(parts, RemedyPart{Text: text, IsCommand: i%2 == 1})
+		}
+	}
+	return parts
+}
+
+// AddFindings adds what a member has found on its own machine to its answer to a probe. Leaders of older builds read only the
+// texts and the codes.
+func AddFindings(c *fsm.Contact, found []Finding) {
+	for _, f := range found {
+		c.Warnings, c.Codes = append(c.Warnings, f.Text), append(c.Codes, string(f.Code))
+		c.Findings = append(c.Findings, fsm.Finding{
+			Code: string(f.Code), Fact: f.Fact(), Remedy: f.Remedy, Repair: string(f.Repair), Details: f.Details, Address: f.Address,
+		})
+	}
+}
+
+// FindingsIn returns what the member that has answered with c has found on its own machine.
+func FindingsIn(c fsm.Contact) (found []Finding) {
+	for _, f := range c.Findings {
+		found = append(found, Warning(Code(f.Code), f.Fact, f.Remedy).About(c.Name).At(f.Address).WithRepair(Repair(f.Repair)).WithDetails(f.Details))
+	}
+	if len(found) > 0 {
+		return found
+	}
+	for i, text := range c.Warnings { // An older build sends the fact and the remedy as one text, and perhaps no code.
+		code := Other
+		if i < len(c.Codes) {
+			code = cmp.Or(Code(c.Codes[i]), Other)
+		}
+		fact, remedy, _ := strings.Cut(text, "; ")
+		found = append(found, Warning(code, fact, remedy).About(c.Name))
+	}
+	return found
+}

@@ -19,15 +19,16 @@ func (s Status) leaderless() []Finding {
 		}
 		missing = append(missing, m.ID)
 		if m.Silence != "" {
-			silent = append(silent, Warning(fmt.Sprintf("%s does not answer %s: %s", m.ID, s.Self, m.Silence), "").About(Unanswered, m.ID))
+			fact := fmt.Sprintf("%s does not answer %s: %s", m.ID, s.Self, m.Silence)
+			silent = append(silent, Warning(Unanswered, fact, `if it runs, "sudo buoy doctor" there says why`).About(m.ID))
 		}
 	}
-	until, remedy := "until the members elect one", "see journalctl -u buoy"
+	until, remedy := "until the members elect one", seeLog
 	n := s.Raft.Quorum - s.answering()
 	if n == 1 {
-		until, remedy = "until another member is back", "start buoy on "+strings.Join(missing, " or ")
+		until, remedy = "until another member is back", startBuoyOn(strings.Join(missing, " or "))
 	} else if n > 1 {
-		until, remedy = fmt.Sprintf("until %d more members are back", n), "start buoy on "+strings.Join(missing, ", ")
+		until, remedy = fmt.Sprintf("until %d more members are back", n), startBuoyOn(strings.Join(missing, ", "))
 	}
 	if n > 0 && len(silent) > 0 {
 		remedy += " or, if it is running there, fix the problem below"
@@ -38,13 +39,27 @@ func (s Status) leaderless() []Finding {
 	} else {
 		remedy += s.recovery()
 	}
-	f := Warning(fmt.Sprintf("no leader: %s %s", places, until), remedy)
+	f := Warning(NoLeader, fmt.Sprintf("no leader: %s %s", places, until), remedy)
 	f.Health = health
+	if len(silent) > 0 && s.OpenPort != "" {
+		firewall := Warning(Unanswered, fmt.Sprintf("the firewall on %s may keep the other members from its port %s", s.Self, s.ownPort()), s.OpenPort)
+		silent = append([]Finding{firewall.About(s.Self)}, silent...)
+	}
 	return append([]Finding{f}, silent...)
 }
 
+func startBuoyOn(members string) string {
+	return fmt.Sprintf(`start buoy on %s with "sudo systemctl start buoy"`, members)
+}
+
+// seeLog is the remedy where only the log knows more.
+const seeLog = `see why with "journalctl -u buoy"`
+
 // staying returns where the addresses stay without a leader, and how bad that is.
 func (s Status) staying() (places string, h Health) {
+	if s.OnOwnNetwork() { // A leader that loses its majority removes the address from its machine.
+		return "no machine has the address, and clients get no answer,", HealthDegraded
+	}
 	h = HealthWarning
 	var all []string
 	for _, ip := range s.Addresses {
@@ -98,11 +113,11 @@ func (s Status) leftOut() Finding {
 	}
 	leader, _ := s.Member(o.Raft.Leader)
 	there, _ := o.Member(s.Self)
-	remedy := "see journalctl -u buoy"
+	remedy := seeLog
 	switch known := o.Raft.State == "Leader"; { // only the leader knows who answers
 	case known && there.State == StateUnreachable:
-		fact += fmt.Sprintf(". %s gets no answer from %s at %s", o.Raft.Leader, s.Self, there.Address)
-		remedy = "open this port to the other members: a firewall drops their packets, or node.advertise is wrong"
+		fact += fmt.Sprintf(", but %s: %s gets no answer from %s", s.unreachedHere(), o.Raft.Leader, there.Address)
+		remedy = s.openOwnPort()
 	case known && there.Address != "" && there.Address != s.Node.Address:
 		fact += fmt.Sprintf(". %s also runs at %s, with a copy of this data directory", s.Self, there.Address)
 		remedy = "stop buoy on one of the two, move its data directory away, and let it join as a new node"
@@ -110,9 +125,38 @@ func (s Status) leftOut() Finding {
 		fact += fmt.Sprintf(". %s does not answer %s: %s", leader.ID, s.Self, leader.Silence)
 		remedy = "open that port to this machine"
 	}
-	f := Warning(fact, remedy)
+	f := Warning(NoLeader, fact, remedy).About(s.Self)
 	if o.Health == HealthDegraded {
 		f.Health = HealthDegraded
 	}
 	return f
+}
+
+// ExplainOwnSilence rewords the leader's finding that this node does not answer. This node runs and reaches the leader, so the
+// packets of the others do not arrive here. own is the view of this node.
+func (s *Status) ExplainOwnSilence(own Status) {
+	s.Node, s.OpenPort = own.Node, own.OpenPort
+	for i, f := range s.Problems {
+		if f.Code == Unanswered && f.Member == s.Self {
+			s.Problems[i] = Warning(Unanswered, s.unreachedHere(), s.openOwnPort()).About(s.Self)
+		}
+	}
+}
+
+// unreachedHere returns the fact that the members' port of this node is closed to the others.
+func (s Status) unreachedHere() string {
+	return "the others cannot reach this machine on port " + s.ownPort()
+}
+
+// openOwnPort returns what to do if the others cannot reach this node.
+func (s Status) openOwnPort() string {
+	if s.OpenPort != "" {
+		return s.OpenPort
+	}
+	return fmt.Sprintf(`open this port in the firewalls of this machine and of its network, such as with "sudo ufw allow %s/tcp", or correct node.advertise`, s.ownPort())
+}
+
+// ownPort returns the port at which the other members reach this node.
+func (s Status) ownPort() string {
+	return s.Node.Address[strings.LastIndexByte(s.Node.Address, ':')+1:]
 }

@@ -52,6 +52,9 @@ func (m *Member) addStanding(standing fsm.Standing, ip Address) {
 func (s Status) clientsCutOff(ip Address, holder Member) Finding {
 	fact := fmt.Sprintf("clients do not reach %s on %s: %s", ip.IP, holder.ID, ip.CutOff)
 	remedy := repairPublicSide(holder)
+	if cause, found := s.find(holder.ID, AddressMissing); found {
+		remedy = cause.Remedy
+	}
 	otherIsReached := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible && m.ID != holder.ID && m.PublicFault == "" })
 	switch {
 	case ip.CutOff == fsm.CutOffAndMoving || ip.Moving != nil || ip.State == AddressClaiming:
@@ -65,9 +68,7 @@ func (s Status) clientsCutOff(ip Address, holder Member) Finding {
 		fact += ". It stays there, because a balancer runs an older build or has outside: false"
 		remedy += ", or move the address with \"buoy transfer\""
 	}
-	f := Degraded(fact, remedy).About(ClientsCutOff, holder.ID)
-	f.Address = ip.IP
-	return f
+	return Degraded(ClientsCutOff, fact, remedy).About(holder.ID).At(ip.IP)
 }
 
 // repairPublicSide returns what to do about a balancer that clients do not reach.
@@ -82,15 +83,16 @@ func repairPublicSide(m Member) string {
 func (s Status) ofReach() (found []Finding) {
 	for _, m := range s.Members {
 		cutOff := slices.ContainsFunc(s.Addresses, func(ip Address) bool { return ip.Holder == m.ID && ip.CutOff != "" })
+		_, lacksAddress := s.find(m.ID, AddressMissing) // That finding has the cause, and the command.
 		switch {
-		case cutOff:
+		case cutOff, lacksAddress:
 			continue
 		case m.PublicFault != "":
 			fact := fmt.Sprintf("clients would not reach %s: %s", m.ID, m.PublicFault)
-			found = append(found, Warning(fact, repairPublicSide(m)).About(PubliclyUnreachable, m.ID))
+			found = append(found, Warning(PubliclyUnreachable, fact, repairPublicSide(m)).About(m.ID))
 		case m.LosesProbesAt != "":
 			fact := fmt.Sprintf("connections to %s at %s get lost, and connections to another balancer do not", m.ID, m.LosesProbesAt)
-			found = append(found, Warning(fact, "compare their firewalls and their load").About(ConnectionsLost, m.ID))
+			found = append(found, Warning(ConnectionsLost, fact, "compare their firewalls and their load").About(m.ID))
 		}
 	}
 	for _, ip := range s.Addresses {
@@ -98,7 +100,7 @@ func (s Status) ofReach() (found []Finding) {
 			fact := fmt.Sprintf("clients may not reach %s on %s: %s, and buoy cannot see the connections of a balancer in a container",
 				ip.IP, ip.Holder, ip.Reach.Suspected)
 			remedy := "try the site from outside, and if it does not answer, move the address with \"buoy transfer\""
-			found = append(found, Warning(fact, remedy).About(PubliclyUnreachable, ip.Holder))
+			found = append(found, Warning(PubliclyUnreachable, fact, remedy).About(ip.Holder))
 		}
 	}
 	return found

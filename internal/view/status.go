@@ -1,6 +1,7 @@
 package view
 
 import (
+	"slices"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -21,7 +22,7 @@ type Status struct {
 	// Next is the member that would take over the address if its holder failed now; null if there is none.
 	Next           *Successor  `json:"next"`
 	LastTransition *Transition `json:"last_transition"`
-	// Paused is null unless an operator has paused its moveses.
+	// Paused is null unless an operator has paused its moves.
 	Paused *fsm.Pause `json:"paused"`
 	// Warnings are for scripts: the texts of Found, and some that are only here.
 	Warnings []string `json:"warnings"`
@@ -47,6 +48,8 @@ type Inside struct {
 	Others *Status
 	// Recover is what to type on this machine, a command on each line, if the majority is lost for good; "" if unknown.
 	Recover string
+	// OpenPort is how to let the other members through the firewall of this machine; "" if no firewall is known to run.
+	OpenPort string
 	// Successors are the members that would get the first address if its holder failed now, best first; empty without a
 	// leader.
 	Successors []string
@@ -86,6 +89,11 @@ type Leader struct {
 
 // Leads reports whether this is the leader's own view.
 func (s Status) Leads() bool { return s.LeaderID == s.Node.ID && s.Raft.State == "Leader" }
+
+// OnOwnNetwork reports whether the balancers carry the address themselves, without a cloud. Then only the leader can have it.
+func (s Status) OnOwnNetwork() bool {
+	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Provider == "layer2" })
+}
 
 // Own returns this node among the members; false if it is none.
 func (s Status) Own() (Member, bool) { return s.Member(s.Self) }

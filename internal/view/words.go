@@ -1,7 +1,9 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -69,13 +71,13 @@ func (m Member) PriorityText() string {
 // maxOutput is how many letters of a check's output ChecksText shows. The warnings have all of it.
 const maxOutput = 40
 
-// ChecksText returns the state of each check, and the beginning of a failed one's output.
+// ChecksText returns the state of each check. For a failed check it adds the cause, or else the beginning of the output.
 func (m Member) ChecksText() string {
 	var checks []string
 	for _, c := range m.Checks {
 		text := c.Name + " ok"
 		if !c.OK {
-			output := []rune(c.Output)
+			output := []rune(cmp.Or(explanations[c.Cause].short, c.Output))
 			if len(output) > maxOutput {
 				output = append([]rune(strings.TrimSpace(string(output[:maxOutput-1]))), '…')
 			}
@@ -142,6 +144,8 @@ func (s Status) Headline() string {
 		return s.Self + " is not in a cluster"
 	case s.Raft.Leader == "" && !s.Electing() && s.Others != nil:
 		return s.Self + " is cut off from its cluster"
+	case s.Raft.Leader == "" && !s.Electing() && s.OnOwnNetwork():
+		return "No machine has the address until there is a leader"
 	case s.Raft.Leader == "" && !s.Electing():
 		return s.stays() + " until there is a leader"
 	case s.Raft.Leader == "" && len(s.Addresses) == 0:
@@ -209,10 +213,18 @@ func (ip Address) HolderText() string {
 	switch {
 	case ip.Holder != "":
 		return ip.Holder
+	case ip.Instance != "" && isMAC(ip.Instance):
+		return "the machine with the MAC address " + ip.Instance + " (not a member)"
 	case ip.Instance != "":
 		return "instance " + ip.Instance + " (not a member)"
 	}
 	return "nobody"
+}
+
+// isMAC reports whether an instance is a MAC address, as on an own network.
+func isMAC(instance string) bool {
+	_, err := net.ParseMAC(instance)
+	return err == nil && strings.Contains(instance, ":")
 }
 
 // VerifiedText returns when the holder of ip was last verified, in words.

@@ -88,8 +88,8 @@ func (p *parts) reloadLogged() outcome {
 		p.log.Error("configuration not reloaded: the old one stays in use", "error", err)
 		fact, todo := remedy.Split(err)
 		first, _, _ := strings.Cut(fact, "\n") // the status has room for one problem
-		p.reloader.warning.Store(new(view.Warning(fmt.Sprintf("the configuration on disk is not in use, its reload at %s failed: %s",
-			time.Now().Format(time.TimeOnly), first), cmp.Or(todo, "correct it, then: buoy reload"))))
+		p.reloader.warning.Store(new(view.Warning(view.ReloadFailed, fmt.Sprintf("the configuration on disk is not in use, its reload at %s failed: %s",
+			time.Now().Format(time.TimeOnly), first), cmp.Or(todo, `correct it, and run "buoy reload"`))))
 		return outcome{err: err}
 	}
 	p.log.Info("configuration reloaded", "changed", cmp.Or(strings.Join(changed, ", "), "no key"))

@@ -64,7 +64,7 @@ func (c *upkeepCheck) repeat(ctx context.Context, log hclog.Logger) {
 			failures, pause = 1, upkeepConfirm
 		default:
 			fact, todo := remedy.Split(err)
-			f := view.Warning(c.node+": "+fact, todo).About(c.Code, c.node)
+			f := view.Warning(c.Code, c.node+": "+fact, todo).About(c.node)
 			if c.found.Swap(&f) == nil {
 				log.Warn("this machine needs attention", "check", c.Code, "error", err)
 			}

@@ -25,7 +25,7 @@ func TestUpkeep(t *testing.T) {
 			return results[min(int(runs.Add(1)), len(results))-1]
 		}}}
 		go c.repeat(t.Context(), hclog.NewNullLogger())
-		want := view.Warning("lb1: the disk is full", "free space").About(view.Disk, "lb1")
+		want := view.Warning(view.Disk, "lb1: the disk is full", "free space").About("lb1")
 		for i, found := range []bool{false, false, false, true, true, false} {
 			synctest.Wait()
 			warnings := upkeepWarnings([]*upkeepCheck{c})

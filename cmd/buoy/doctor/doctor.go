@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -46,20 +47,25 @@ type Finding struct {
 	State  State  `json:"state"`
 	Found  string `json:"found"`
 	Remedy string `json:"remedy"`
+	// Code is the code that the status has for the same fault; it is empty if only the doctor finds that fault.
+	Code view.Code `json:"code,omitempty"`
+	// Repair is what `buoy setup` on this machine can do, for the floating IP Address if the repair needs one.
+	Repair  view.Repair `json:"repair,omitempty"`
+	Address netip.Addr  `json:"address,omitzero"`
 }
 
 func fine(check, format string, args ...any) Finding {
-	return Finding{check, OK, fmt.Sprintf(format, args...), ""}
+	return Finding{Check: check, State: OK, Found: fmt.Sprintf(format, args...)}
 }
 
-func skipped(check, found string) Finding { return Finding{check, Skipped, found, ""} }
+func skipped(check, found string) Finding { return Finding{Check: check, State: Skipped, Found: found} }
 
 func problem(check, remedy, format string, args ...any) Finding {
-	return Finding{check, Problem, fmt.Sprintf(format, args...), remedy}
+	return Finding{Check: check, State: Problem, Found: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
 func warning(check, remedy, format string, args ...any) Finding {
-	return Finding{check, Warning, fmt.Sprintf(format, args...), remedy}
+	return Finding{Check: check, State: Warning, Found: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
 // seeLog is the remedy for messages without one of their own.
@@ -68,7 +74,7 @@ const seeLog = "see why: journalctl -u buoy"
 // wrong returns err as a problem. todo is for errors without a remedy of their own.
 func wrong(check string, err error, todo string) Finding {
 	found, own := remedy.Split(err)
-	return Finding{check, Problem, found, cmp.Or(own, todo)}
+	return Finding{Check: check, State: Problem, Found: found, Remedy: cmp.Or(own, todo)}
 }
 
 // Node is the node to examine.

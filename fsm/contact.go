@@ -1,0 +1,133 @@
+package fsm
+
+import (
+	"net/netip"
+	"time"
+)
+
+// Contact is a member's answer to a probe: its identity, its process and its raft state. Only this
+// answer shows whether a peer is reachable and caught up.
+type Contact struct {
+	ID        string `json:"id"`
+	Name      string `json:"name"`
+	Cluster   string `json:"cluster"`
+	ClusterID string `json:"cluster_id,omitempty"`
+	Version   string `json:"version"`
+	// Boot is a random name of the answering process.
+	Boot string `json:"boot"`
+	// RaftState is Follower, Candidate, Leader or Shutdown.
+	RaftState    string `json:"raft_state"`
+	Term         uint64 `json:"term"`
+	LastIndex    uint64 `json:"last_index"`
+	AppliedIndex uint64 `json:"applied_index"`
+	// Voter is set when the node's own raft configuration names it as a voter.
+	Voter bool `json:"voter"`
+	// LeaderID and LeaderAddress name the leader that the node follows, if it knows one.
+	LeaderID      string `json:"leader_id,omitempty"`
+	LeaderAddress string `json:"leader_address,omitempty"`
+	// Member and Report are the node's current ones; the log may have older ones.
+	Member Member `json:"member"`
+	Report Report `json:"report"`
+	// Replace is set by a node that asks to join in place of the member of its name, whose data
+	// directory is lost.
+	Replace bool `json:"replace,omitempty"`
+	// Moved is set by a member that announces its new address; it does not ask to join.
+	Moved bool `json:"moved,omitempty"`
+	// Founders are the addresses of all nodes that are to form a cluster with this one, itself
+	// included; empty if it waits for no other node.
+	Founders []string `json:"founders,omitempty"`
+	// BalancerBegins says that the node expects the first balancer of the Founders to begin their cluster, and no witness.
+	BalancerBegins bool `json:"balancer_begins,omitempty"`
+	// Findings are about this node's machine, for the status of all members. They are missing from older builds.
+	Findings []Finding `json:"findings,omitempty"`
+	// Warnings and Codes are the texts and the codes of the Findings, for older builds. The oldest ones send no Codes.
+	Warnings []string `json:"warnings,omitempty"`
+	Codes    []string `json:"codes,omitempty"`
+	// Invited are the names of the codes that this node has given out to new machines.
+	Invited []string `json:"invited,omitempty"`
+	// Bridge is the state of the bridge on the machine; nil if none runs.
+	Bridge *Bridge `json:"bridge,omitempty"`
+	// Hint is which floating IPs the machine seems to hold; nil if that is not known now.
+	Hint *Hint `json:"hint,omitempty"`
+}
+
+// Finding is a warning about a member's machine on its way to the leader. Package view explains the fields.
+type Finding struct {
+	Code    string     `json:"code"`
+	Fact    string     `json:"fact"`
+	Remedy  string     `json:"remedy,omitempty"`
+	Repair  string     `json:"repair,omitempty"`
+	Details string     `json:"details,omitempty"`
+	Address netip.Addr `json:"address,omitzero"`
+}
+
+// Bridge is the state of `buoy bridge`, which relays clients while the balancer on its machine is down.
+type Bridge struct {
+	// Ready says that another balancer can serve each of the clients' ports.
+	Ready bool `json:"ready"`
+	// Serving says that a request has passed through the bridge since it was switched on. It stays set for a moment
+	// after that, until the checks of the balancer have passed.
+	Serving bool `json:"serving"`
+	// Target is the member that gets new connections, Connections how many are relayed.
+	Target      string `json:"target"`
+	Connections int64  `json:"connections"`
+	// Times is how often the bridge has been on since it was started, Lasted how long in all.
+	Times  int64         `json:"times"`
+	Lasted time.Duration `json:"lasted"`
+	// Faults are the ports of other balancers that this bridge has been unable to use for some seconds.
+	Faults []RelayFault `json:"faults,omitempty"`
+	// HasWorked says that the bridge on this machine has been Ready at some time. The daemon remembers that, and sets it.
+	HasWorked bool `json:"has_worked,omitempty"`
+}
+
+// RelayFault says why a bridge cannot relay clients to one port of another balancer.
+type RelayFault struct {
+	Member string         `json:"member"` // the name of that balancer
+	At     netip.AddrPort `json:"at"`
+	Kind   RelayFaultKind `json:"kind"`
+	Error  string         `json:"error"`
+}
+
+// RelayFaultKind is the cause of a RelayFault.
+type RelayFaultKind string
+
+// The causes of a RelayFault.
+const (
+	RelayNoHeader  RelayFaultKind = "no_header"  // HAProxy does not expect the PROXY protocol
+	RelayRefused   RelayFaultKind = "refused"    // nothing listens at the port
+	RelayNotServed RelayFaultKind = "not_served" // HAProxy accepts a connection, and answers no request
+	RelayNoAnswer  RelayFaultKind = "no_answer"  // no connection comes about
+)
+
+// Membership is the answer to a node that asks whether it is still a member.
+type Membership struct {
+	Member bool `json:"member"`
+	// Absent says that the node was removed because it was absent, so that it may join again by itself. Older builds
+	// do not say so.
+	Absent bool `json:"absent,omitempty"`
+}
+
+// LostQuery asks another member to confirm that a member is lost.
+type LostQuery struct {
+	// Member is the ID of the member in question; Term is the term in which it leads, 0 if it is no leader.
+	Member string `json:"leader"`
+	Term   uint64 `json:"term"`
+}
+
+// LostAnswer is the answer to a LostQuery.
+type LostAnswer struct {
+	// Lost confirms that the member is lost, or no longer leads in that term.
+	Lost bool `json:"gone"`
+	// Stopped says that the member's machine answers, but its daemon has stopped.
+	Stopped bool `json:"stopped,omitempty"`
+	// Answered says that a daemon answers there, which no longer leads.
+	Answered bool `json:"answered,omitempty"`
+	// Contact describes the member that answers.
+	Contact Contact `json:"contact"`
+}
+
+// Hint is which floating IPs a machine seems to hold, as far as the machine itself can tell. It may be
+// outdated or wrong, so it is only a reason to ask the cloud.
+type Hint struct {
+	Held []netip.Addr `json:"held"`
+}

@@ -1,0 +1,110 @@
+package view_test
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/view/viewtest"
+)
+
+const rawErrors = "gone: stats socket /run/haproxy/admin.sock: connection refused; dial tcp 127.0.0.1:80: connect: connection refused"
+
+// healthy returns a cluster of three members without a finding, in which lb1 has the address.
+func healthy() view.Status {
+	s := viewtest.Status(time.Now())
+	s.Members[1].Report.Checks, s.Members[1].Checks = nil, nil
+	s.Members[2].State, s.Members[2].Reason, s.Members[2].ConfigDigest = view.StateBackup, "", s.Node.ConfigDigest
+	s.Members[2].Eligible = true
+	return s
+}
+
+// failCheck puts m into FAULT because of its check of HAProxy.
+func failCheck(m *view.Member, cause string) {
+	m.State, m.Eligible, m.Reason = view.StateFault, false, m.ID+" is in FAULT: haproxy"
+	m.Report.Health = fsm.HealthFault
+	m.Report.Checks = []fsm.Check{{Name: "haproxy", Known: true, Fault: true, Cause: cause, Output: rawErrors}}
+	m.Checks = view.NewMember(fsm.Member{}, &m.Report).Checks
+}
+
+// TestCauseComesFirst: wherever HAProxy is stopped, the first words say so, the command follows, and raw errors are kept apart.
+func TestCauseComesFirst(t *testing.T) {
+	for name, tc := range map[string]struct {
+		member   int
+		bridge   *view.Bridge
+		health   view.Health
+		problems int
+	}{
+		"on a standby":      {1, nil, view.HealthWarning, 1},
+		"on the holder":     {0, nil, view.HealthDegraded, 1},
+		"beside the bridge": {0, &view.Bridge{Target: "lb2"}, view.HealthWarning, 2},
+	} {
+		s := healthy()
+		m := &s.Members[tc.member]
+		failCheck(m, fsm.CauseGone)
+		m.Bridge = tc.bridge
+		s.Complete()
+		first := s.Problems[0]
+		if s.Health != tc.health || len(s.Problems) != tc.problems || !strings.HasPrefix(first.Text, "HAProxy is not running on "+m.ID) {
+			t.Errorf("%s: %s, %q", name, s.Health, texts(s.Problems))
+		}
+		if first.Command != "sudo systemctl start haproxy" || first.Repair != view.RepairStartHAProxy || first.Details != rawErrors {
+			t.Errorf("%s: %+v", name, first)
+		}
+		if shown := strings.Join(texts(s.Problems), "") + s.Members[tc.member].ChecksText(); strings.Contains(shown, "socket") {
+			t.Errorf("%s: raw errors in %q", name, shown)
+		}
+		if !slices.Contains(s.Warnings, m.ID+": check haproxy fails: "+rawErrors) {
+			t.Errorf("%s: scripts miss their text in %q", name, s.Warnings)
+		}
+	}
+}
+
+// TestCauseReplacesSymptom: if the daemon has found in haproxy.cfg why a check fails, that is the only finding about it.
+func TestCauseReplacesSymptom(t *testing.T) {
+	s := healthy()
+	s.Successors = nil
+	for i := range s.Members {
+		m := &s.Members[i]
+		failCheck(m, fsm.CauseDataPath)
+		s.Found = append(s.Found, view.Warning(view.PortsChanged, "other ports on "+m.ID, `run "sudo buoy setup"`).About(m.ID))
+	}
+	s.Complete()
+	want := []string{"other ports on lb1. 203.0.113.10 is on lb1, and no other member can take it", "other ports on lb2", "other ports on lb3"}
+	if s.Health != view.HealthDegraded || !slices.EqualFunc(s.Problems, want, func(f view.Finding, fact string) bool { return f.Fact() == fact }) {
+		t.Errorf("%s, %q", s.Health, texts(s.Problems))
+	}
+}
+
+// TestRelayFaults: a bridge that cannot use a balancer is a warning once it has worked, and the warning is about that balancer.
+func TestRelayFaults(t *testing.T) {
+	fault := fsm.RelayFault{Member: "lb2", At: netip.MustParseAddrPort("10.0.0.2:80"), Kind: fsm.RelayNoHeader}
+	for hasWorked, want := range map[bool]int{false: 0, true: 1} {
+		s := healthy()
+		s.Members[0].AddBridge(&fsm.Bridge{HasWorked: hasWorked, Faults: []fsm.RelayFault{fault}})
+		s.Members[2].AddBridge(&fsm.Bridge{HasWorked: hasWorked, Faults: []fsm.RelayFault{fault}})
+		s.Complete()
+		if len(s.Problems) != want || want > 0 && (s.Problems[0].Member != "lb2" || s.Problems[0].Repair != view.RepairBridgeLines) {
+			t.Errorf("it has worked: %v: %+v", hasWorked, s.Problems)
+		}
+	}
+}
+
+// TestFindingsReachTheLeader: all parts of a finding survive a probe, and the text of an older build is still shown.
+func TestFindingsReachTheLeader(t *testing.T) {
+	sent := view.Warning(view.AddressMissing, "a; b", `run "c"`).About("lb2").At(netip.MustParseAddr("203.0.113.10")).
+		WithRepair(view.RepairAddress).WithDetails("d")
+	c := fsm.Contact{Name: "lb2"}
+	view.AddFindings(&c, []view.Finding{sent})
+	if got := view.FindingsIn(c); !slices.Equal(got, []view.Finding{sent}) {
+		t.Errorf("%+v, want %+v", got, sent)
+	}
+	c.Findings = nil
+	if got := view.FindingsIn(c); len(got) != 1 || got[0].Text != sent.Text || got[0].Code != sent.Code {
+		t.Errorf("from an older build: %+v", got)
+	}
+}

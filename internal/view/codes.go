@@ -1,0 +1,73 @@
+package view
+
+// Code says what kind of fault a Finding is about. Programs use the code, because texts may change. docs/findings.md lists
+// all codes.
+type Code string
+
+// Codes about the cluster as a whole.
+const (
+	NoCluster     Code = "no_cluster"     // this node is not a member
+	NoLeader      Code = "no_leader"      // this node knows no leader
+	OwnView       Code = "own_view"       // the leader could not be asked for its view
+	ManyElections Code = "many_elections" // the leader changes too often
+	TooFewMembers Code = "too_few"        // the cluster is too small to survive the loss of a member
+	NoSpare       Code = "no_spare"       // no other member can take an address
+	Paused        Code = "paused"         // an operator has paused all moves
+	Other         Code = "other"          // a member of an older build has not said the code
+)
+
+// Codes about Finding.Address.
+const (
+	Unheld        Code = "unheld"          // no member has the address
+	SlowMove      Code = "slow_move"       // a move has not ended in time
+	Unconfirmed   Code = "unconfirmed"     // the cloud does not confirm the holder
+	Unverifiable  Code = "unverifiable"    // the provider cannot tell the holder
+	Contested     Code = "contested"       // another client keeps moving the address away
+	Unserved      Code = "unserved"        // Member has the address, and its clients get no answer
+	NoServer      Code = "no_server"       // Member has the address, and its clients get errors
+	ClientsCutOff Code = "clients_cut_off" // Member has the address, and its clients do not reach it
+)
+
+// Codes about the daemon of Finding.Member.
+const (
+	Unanswered        Code = "unanswered"         // it does not answer the others
+	Ineligible        Code = "ineligible"         // it may not have an address, and its checks do not say why
+	CatchingUp        Code = "catching_up"        // it lacks the newest entries of the log
+	Damped            Code = "damped"             // its faults have moved the address too often
+	Differs           Code = "differs"            // its configuration differs from that of this node
+	CannotWrite       Code = "cannot_write"       // it cannot write to the cloud
+	CannotAlert       Code = "cannot_alert"       // it cannot send an alert
+	ReloadFailed      Code = "reload_failed"      // it does not use the configuration on its disk
+	LostLogLines      Code = "lost_log_lines"     // it cannot write its log
+	MemberCertificate Code = "member_certificate" // the certificate that it shows the other members expires soon
+	CopiedData        Code = "copied_data"        // its data directory is a copy or a backup
+)
+
+// Codes about the balancer of Finding.Member.
+const (
+	FailedCheck         Code = "check"                // a check fails, or passes with a warning
+	Backends            Code = "backends"             // some requests fail, backup servers answer, or it lacks what clients use
+	PortsChanged        Code = "ports_changed"        // haproxy.cfg serves clients at other ports than buoy.yaml names
+	HAProxyLines        Code = "haproxy_lines"        // haproxy.cfg has lost lines that the check needs
+	HAProxyWouldFail    Code = "haproxy_would_fail"   // HAProxy does not accept haproxy.cfg; only root can find that out
+	PubliclyUnreachable Code = "publicly_unreachable" // clients would not reach it
+	ConnectionsLost     Code = "connections_lost"     // it loses probes that another balancer does not lose
+	Certificate         Code = "certificate"          // clients get a certificate that has expired, or will soon
+)
+
+// Codes about the bridge.
+const (
+	Bridged       Code = "bridged"        // other balancers serve the clients of Member
+	BridgeLines   Code = "bridge_lines"   // the bridge's lines in haproxy.cfg on Member do not fit the members
+	BridgeRules   Code = "bridge_rules"   // rules in haproxy.cfg on Member would misjudge relayed clients
+	BridgeBlocked Code = "bridge_blocked" // another bridge cannot use a port of Member
+	BridgeStopped Code = "bridge_stopped" // the bridge on Member is enabled, and does not run
+)
+
+// Codes about the machine of Finding.Member.
+const (
+	AddressMissing Code = "address_missing" // it lacks the local address at which the clients of Address arrive
+	Disk           Code = "disk"            // its disk is full
+	Clock          Code = "clock"           // its clock is wrong
+	Names          Code = "dns"             // it resolves no names
+)
