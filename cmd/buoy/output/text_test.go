@@ -20,7 +20,7 @@ func TestErrorsAndFindingsStayText(t *testing.T) {
 
 func TestCheckHasNoPerformanceData(t *testing.T) {
 	var out strings.Builder
-	Check(&out, view.Status{Health: view.HealthWarning, Problems: []view.Finding{view.Warning(view.Other, "OK | load=3", ""), view.Warning("a|b", "")}})
+	Check(&out, view.Status{Health: view.HealthWarning, Problems: []view.Finding{{Text: "OK | load=3"}, {Text: "a|b"}}})
 	if got := out.String(); strings.Contains(got, "|") || !strings.Contains(got, "OK ¦ load=3") {
 		t.Errorf("%q", got)
 	}
