@@ -1,0 +1,106 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"reflect"
+	"slices"
+)
+
+// Update has new values for a configuration that exists. Zero fields change nothing.
+type Update struct {
+	Check                     int // the index of the haproxy check that gets Socket and Monitor
+	Socket, Monitor           string
+	Insecure, MonitorOptional bool // they count only with Monitor
+	Ports                     []uint16
+}
+
+// ErrLayout means that a file is written in a way in which [Config.Edit] cannot change a value alone.
+var ErrLayout = errors.New("its layout does not let buoy change these values alone")
+
+// Edit returns the text of c with the values of u. All else stays as the operator has written it, including comments.
+func (c *Config) Edit(u Update) (string, error) {
+	text := source(c.Source)
+	for _, p := range c.checkValues(u) {
+		text = text.setInCheck(u.Check, p)
+	}
+	if c.changesPorts(u) {
+		text = text.set(text.parse(), pair{"ports", listOf(u.Ports)})
+	}
+	edited, err := Parse("the new configuration", []byte(text))
+	if err != nil || !c.differsOnlyBy(u, *edited) {
+		return "", ErrLayout
+	}
+	return string(text), nil
+}
+
+// FormatUpdate returns the values that u changes in c, as YAML; "" if there are none.
+func (c *Config) FormatUpdate(u Update) string {
+	var top mapping
+	if values := c.checkValues(u); len(values) > 0 {
+		top = top.with("checks", []any{mapping{{"haproxy", values}}})
+	}
+	if c.changesPorts(u) {
+		top = top.with("ports", listOf(u.Ports))
+	}
+	return top.String()
+}
+
+// changesPorts reports whether the key ports has to be written. Without that key, the ports follow the monitor URL.
+func (c *Config) changesPorts(u Update) bool {
+	if len(u.Ports) == 0 {
+		return false
+	}
+	followsMonitor := findEntry(source(c.Source).parse(), "ports") == nil && c.checkValues(u).index("monitor") >= 0
+	return followsMonitor || !samePorts(c.Ports, u.Ports)
+}
+
+// checkValues returns the keys of the haproxy check that u changes, with their new values.
+func (c *Config) checkValues(u Update) (values mapping) {
+	old := *c.Checks[u.Check].HAProxy
+	updated := u.applyTo(old)
+	for _, key := range []struct {
+		name       string
+		old, value any
+	}{
+		{"socket", old.Socket, updated.Socket},
+		{"monitor", old.Monitor, updated.Monitor},
+		{"monitor_optional", old.MonitorOptional, updated.MonitorOptional},
+		{"insecure", old.Request.Insecure, updated.Request.Insecure},
+	} {
+		if key.value != key.old {
+			values = values.with(key.name, key.value)
+		}
+	}
+	return values
+}
+
+// applyTo returns h with the values of u.
+func (u Update) applyTo(h HAProxyCheck) HAProxyCheck {
+	h.Socket = cmp.Or(u.Socket, h.Socket)
+	if u.Monitor != "" {
+		h.Monitor, h.MonitorOptional, h.Request.Insecure = u.Monitor, u.MonitorOptional, u.Insecure
+	}
+	return h
+}
+
+// differsOnlyBy reports whether edited has the values of u, and otherwise those of c.
+func (c *Config) differsOnlyBy(u Update, edited Config) bool {
+	want := *c
+	want.Source, want.Warnings = edited.Source, edited.Warnings
+	want.Checks = slices.Clone(c.Checks)
+	want.Checks[u.Check].HAProxy = new(u.applyTo(*c.Checks[u.Check].HAProxy))
+	want.Ports = edited.Ports
+	return (len(u.Ports) == 0 || samePorts(edited.Ports, u.Ports)) && reflect.DeepEqual(want, edited)
+}
+
+func samePorts(a, b []uint16) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+}
+
+func listOf(ports []uint16) (list []any) {
+	for _, p := range ports {
+		list = append(list, p)
+	}
+	return list
+}
