@@ -24,8 +24,10 @@ question. At the end it prints a code, with which the next machine joins.
 It creates no second cluster: if the machine that has the address is in one, setup stops and
 prints the command to join it. --take-over creates the cluster anyway, and takes the address.
 
-You can run it again at any time: it only does what is missing. Files that you have written stay
-as they are. Without a terminal, flags and files replace the answers.
+You can run it again at any time: it only does what is missing. On a member it examines the
+machine as buoy doctor does, offers each repair that it can make, and shows what remains. It
+fails if a repair is still needed at the end. Without a terminal, flags and files replace the
+answers.
 
 With --bridge it adds the lines to haproxy.cfg that let the other balancers relay clients to this
 one, and enables the bridge. Run it on each balancer, and again after you add or remove one.`,
@@ -42,7 +44,8 @@ one, and enables the bridge. Run it on each balancer, and again after you add or
 				}
 			}
 			s := &setup.Setup{
-				Options: o, Config: g.config, Version: version, Out: cmd.OutOrStdout(), Client: g.client,
+				Options: o, Config: g.config, Version: version, Out: cmd.OutOrStdout(), Machine: setup.ThisMachine(),
+				Client:   func() setup.Daemon { return g.client() },
 				Terminal: ask.Terminal{In: cmd.InOrStdin(), Out: cmd.ErrOrStderr()},
 			}
 			run := s.Run

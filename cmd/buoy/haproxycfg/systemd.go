@@ -24,3 +24,16 @@ func (r *Running) systemd(unit string) {
 		return out.Stdout
 	}
 }
+
+// ExplainFailedStart returns why haproxy.service has not started since then, in HAProxy's words; "" if it gives no reason.
+// The journal has the reason even if the file is right, as when another program has the port. Without a journal, a test of
+// the package's file may find it.
+func ExplainFailedStart(ctx context.Context, since time.Time) string {
+	r := &Running{}
+	r.systemd("haproxy")
+	if said := alerts(r.Messages(ctx, since)); said != "" {
+		return said
+	}
+	out, _ := program.Run(ctx, []string{"/usr/sbin/haproxy", "-c", "-f", "/etc/haproxy/haproxy.cfg"}, nil) // Only its words count.
+	return alerts(out.Stderr)
+}

@@ -111,3 +111,10 @@ func (f *file) tool() (at int, says string) {
 	}
 	return 0, ""
 }
+
+// FindTool returns the number of the line that says that a tool writes a file with # comments, and what it says; "" if there
+// is none.
+func FindTool(text string) (line int, says string) {
+	at, says := (&file{lines: strings.SplitAfter(text, "\n")}).tool()
+	return at + 1, says
+}

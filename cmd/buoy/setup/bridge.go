@@ -7,8 +7,9 @@ import (
 	"net/netip"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/bridge"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
-	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -16,9 +17,6 @@ import (
 
 // Bridge adds to haproxy.cfg what lets the other balancers relay clients to this one, and enables the bridge.
 func (s *Setup) Bridge(ctx context.Context) error {
-	if err := s.mayChange(); err != nil {
-		return err
-	}
 	m, err := s.look(ctx)
 	if err != nil {
 		return err
@@ -29,15 +27,16 @@ func (s *Setup) Bridge(ctx context.Context) error {
 	if err := bridge.Check(m.config); err != nil {
 		return fmt.Errorf("no bridge here: %w", err)
 	}
-	if m.haproxy == nil {
+	if !usesHAProxy(m.config) {
 		return errors.New("the bridge needs HAProxy, but this node checks another load balancer")
 	}
-	arrival, err := wiring.Arrival(ctx, m.config)
-	if err != nil {
-		return fmt.Errorf("find where clients arrive: %w", err)
+	p, err := s.planBridge(ctx, m)
+	if errors.Is(err, errStopped) {
+		return remedy.Add(errStopped, `start it with "sudo buoy setup", then try again`)
 	}
-	p := &plan{do: stay, haproxy: m.haproxy.ProposeBridge(m.forHAProxy(arrival), balancers(*m.status))}
-	s.showRules(p.haproxy)
+	if err != nil {
+		return err
+	}
 	if len(p.haproxy.Added) == 0 {
 		s.say("haproxy.cfg has the lines for the bridge.")
 	} else {
@@ -49,10 +48,63 @@ func (s *Setup) Bridge(ctx context.Context) error {
 	if err := s.changeHAProxy(ctx, m, p); err != nil {
 		return err
 	}
-	if err := startBridge(ctx); err != nil {
+	if err := s.startBridge(ctx); err != nil {
 		return err
 	}
 	s.say("  the bridge is enabled\n\nWhen all balancers have one, see whether it can relay clients:\n\n    sudo buoy doctor")
+	return nil
+}
+
+// planBridge returns the plan for the bridge's lines, and shows the rules that the operator has to change.
+func (s *Setup) planBridge(ctx context.Context, m *facts) (*plan, error) {
+	host, err := s.rereadHAProxy(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	p := &plan{do: stay, haproxy: m.haproxy.ProposeBridge(host, balancers(*m.status))}
+	s.showRules(p.haproxy)
+	return p, nil
+}
+
+// offerBridgeLines brings the bridge's lines up to date. If haproxy.cfg has them all, HAProxy has not read them.
+func (s *Setup) offerBridgeLines(ctx context.Context, m *facts) error {
+	p, err := s.planBridge(ctx, m)
+	if err != nil {
+		return err
+	}
+	if len(p.haproxy.Added) == 0 {
+		return s.offerReload(ctx, m, false)
+	}
+	if err := s.confirmBridge(ctx, m, p); err != nil || s.Print {
+		return err
+	}
+	return s.changeHAProxy(ctx, m, p)
+}
+
+// joinBridge offers the bridge's lines to a balancer that has just joined a cluster that uses the bridge. The machine is a
+// member whatever the answer is, so only an interruption is an error.
+func (s *Setup) joinBridge(ctx context.Context, m *facts, status view.Status) error {
+	c, err := config.Load(s.Config)
+	if err != nil || m.haproxy == nil || !status.BridgeInUse() || bridge.Check(c) != nil {
+		return err
+	}
+	m.config, m.status = c, &status
+	s.say("\nThis cluster uses the bridge.")
+	p, err := s.planBridge(ctx, m)
+	if err == nil && len(p.haproxy.Added) > 0 {
+		if err = s.confirmBridge(ctx, m, p); err == nil {
+			err = s.changeHAProxy(ctx, m, p)
+		}
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	where := "each of the other balancers"
+	if err != nil {
+		where = "this balancer and on the others"
+		output.Progress(s.Terminal.Out, "the lines for the bridge are still missing: %v", err)
+	}
+	s.say("\nSo that the bridge works in both directions, run on\n%s:\n\n    sudo buoy setup", where)
 	return nil
 }
 

@@ -89,6 +89,11 @@ func (s *Setup) becomeMember(ctx context.Context, m *facts, p *plan) error {
 	if status, err = s.Client().Status(ctx); err != nil {
 		return err
 	}
+	if p.do == join {
+		if err := s.joinBridge(ctx, m, status); err != nil {
+			return err
+		}
+	}
 	return s.next(ctx, m, status)
 }
 

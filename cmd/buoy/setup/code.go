@@ -20,7 +20,7 @@ func (s *Setup) findCode(ctx context.Context, m *facts) (err error) {
 	if s.Join != "" || s.Yes || s.TakeOver || len(s.IPs) > 0 || s.TokenFile != "" || !s.Terminal.IsTerminal() {
 		return nil
 	}
-	if m.haproxy != nil && m.cloud.Name == "" && !keepalivedRuns(ctx) {
+	if m.haproxy != nil && m.cloud.Name == "" && !s.keepalivedRuns(ctx) {
 		return nil
 	}
 	if m.haproxy == nil || m.cloud.Name == "" || exists(s.secretFile(m.cloud.TokenFile)) {

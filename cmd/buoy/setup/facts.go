@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
-	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/textfile"
@@ -39,6 +37,9 @@ func (m *facts) isMember() bool { return m.status != nil && len(m.status.Members
 func (s *Setup) look(ctx context.Context) (*facts, error) {
 	m := &facts{}
 	var err error
+	if s.daemonUID, err = s.Machine.findOwner(s.Print); err != nil {
+		return nil, err
+	}
 	if m.config, err = readConfig(s.Config); err != nil {
 		return nil, err
 	}
@@ -50,7 +51,7 @@ func (s *Setup) look(ctx context.Context) (*facts, error) {
 		return m, s.findHAProxy(m)
 	}
 	found := s.notice("looking for the metadata service of a cloud")
-	m.cloud, m.place = wiring.FindCloud(ctx, "")
+	m.cloud, m.place = s.Machine.findCloud(ctx)
 	found()
 	if m.name, err = s.findName(ctx, m); err != nil {
 		return nil, err
@@ -68,7 +69,7 @@ func (s *Setup) look(ctx context.Context) (*facts, error) {
 		return nil, err
 	}
 	if m.haproxy != nil {
-		ports := m.haproxy.Propose(m.forHAProxy(nil)).Ports
+		ports := m.haproxy.Propose(s.forHAProxy(m, nil)).Ports
 		if len(ports) == 0 {
 			return nil, errNoSite
 		}
@@ -117,17 +118,19 @@ func (s *Setup) findHAProxy(m *facts) (err error) {
 	if s.Witness || m.config != nil && !usesHAProxy(m.config) {
 		return nil
 	}
-	m.haproxy, err = haproxycfg.Find()
+	m.haproxy, err = s.Machine.findHAProxy()
 	switch {
 	case err == nil:
 		s.haproxyFile = m.haproxy.Path
 		return nil
-	case !errors.Is(err, haproxycfg.ErrNone):
-		return remedy.Add(err, "write the files by hand: /usr/share/doc/buoy/docs/by-hand.md")
-	case installed("haproxy"):
+	case m.isMember(): // The doctor says what is wrong, and setup may repair it.
+		return nil
+	case errors.Is(err, errStopped):
 		s.say("HAProxy is installed, but does not run. Check its configuration and start\nit, then try again:\n\n" +
 			"    sudo haproxy -c -f /etc/haproxy/haproxy.cfg\n    sudo systemctl start haproxy\n")
 		return errNothing
+	case !errors.Is(err, haproxycfg.ErrNone):
+		return remedy.Add(err, "write the files by hand: /usr/share/doc/buoy/docs/by-hand.md")
 	case m.config != nil && s.Join == "":
 		return errNoHAProxy
 	}
@@ -138,11 +141,6 @@ func (s *Setup) findHAProxy(m *facts) (err error) {
 // errNoHAProxy is for a machine that is to begin a cluster.
 var errNoHAProxy = remedy.Add(errors.New("there is no HAProxy here, and a cluster begins on a balancer; nothing was changed"),
 	"install it and your site first: apt install haproxy; for nginx, Traefik and Envoy: /usr/share/doc/buoy/docs/other-balancers.md")
-
-func installed(program string) bool {
-	_, err := exec.LookPath(program)
-	return err == nil
-}
 
 func usesHAProxy(c *config.Config) bool {
 	return slices.ContainsFunc(c.Checks, func(c config.Check) bool { return c.HAProxy != nil })
@@ -184,7 +182,7 @@ func (s *Setup) findPrivate(ctx context.Context, m *facts) (netip.Addr, error) {
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	private := privateAmong(own, virtualAddresses(ctx, m))
+	private := privateAmong(own, s.virtualAddresses(ctx, m))
 	if len(private) == 0 {
 		return netip.Addr{}, remedy.Add(errors.New("this machine has no private address, and members need one"), "set one with --listen")
 	}
@@ -214,6 +212,6 @@ func privateAmong(own []netip.Prefix, moving []netip.Addr) []string {
 }
 
 // forHAProxy returns what package haproxycfg has to know. arrival are the addresses at which the floating IPs arrive.
-func (m *facts) forHAProxy(arrival []netip.Addr) haproxycfg.Host {
-	return haproxycfg.Host{Private: m.private, Arrival: arrival, Usable: usableSocket, SocketDir: socketDir()}
+func (s *Setup) forHAProxy(m *facts, arrival []netip.Addr) haproxycfg.Host {
+	return haproxycfg.Host{Private: m.private, Arrival: arrival, Usable: s.Machine.mayOpen, SocketDir: socketDir()}
 }

@@ -15,33 +15,34 @@ import (
 // daemonUser is the user of examples/buoy.sysusers.
 const daemonUser = "buoy"
 
+// owner is the user and the group of a file. -1 stands for those of this process.
+type owner struct{ user, group int }
+
+var thisUser = owner{-1, -1}
+
 // writeFiles writes the secrets and then buoy.yaml, whose presence tells the next run that all is there.
 func (s *Setup) writeFiles(p *plan) error {
-	user, err := doctor.Credential(daemonUser)
-	if err != nil {
-		return err
-	}
 	for _, f := range p.files {
-		if err := replaceFile(f.Path, f.Text, 0o600, int(user.Uid)); err != nil {
+		if err := replaceFile(f.Path, f.Text, 0o600, owner{s.daemonUID, -1}); err != nil {
 			return err
 		}
 	}
 	if p.config == "" {
 		return nil
 	}
-	return replaceFile(s.Config, p.config, 0o644, 0)
+	return replaceFile(s.Config, p.config, 0o644, thisUser)
 }
 
 // replaceFile writes a file so that it has its old or its new content, also after a power loss. Nobody but its owner can
 // read it before it has its mode.
-func replaceFile(path, text string, mode os.FileMode, owner int) error {
+func replaceFile(path, text string, mode os.FileMode, o owner) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-")
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	defer func() { _ = os.Remove(f.Name()) }() // fails once it has its name
 	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Chown(owner, -1), f.Chmod(mode), f.Sync(), f.Close()); err == nil {
+	if err = errors.Join(err, f.Chown(o.user, o.group), f.Chmod(mode), f.Sync(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)
 	}
 	return err

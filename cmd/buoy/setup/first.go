@@ -22,7 +22,7 @@ func (s *Setup) planFirst(ctx context.Context, m *facts) (*plan, error) {
 	if m.haproxy == nil {
 		return nil, errNoHAProxy
 	}
-	if keepalivedRuns(ctx) {
+	if s.keepalivedRuns(ctx) {
 		return s.planBesideKeepalived(ctx, m)
 	}
 	if m.cloud.Name == "" {

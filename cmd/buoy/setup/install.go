@@ -6,13 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
-	"os"
-	"os/user"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/ask"
-	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/oneline"
-	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
 // Options are the flags. Without a terminal, they replace the answers.
@@ -38,8 +34,10 @@ type Setup struct {
 	Version  string
 	Terminal ask.Terminal
 	Out      io.Writer
-	Client   func() *api.Local
+	Client   func() Daemon
+	Machine  Machine
 
+	daemonUID   int    // owns the secrets
 	haproxyFile string // the path of haproxy.cfg
 	code        string // of buoy invite; "": not known yet
 	token       string // likewise, for the cloud's API
@@ -50,9 +48,6 @@ var errNothing = errors.New("nothing was changed")
 
 // Run makes this machine a member, or adds what it lacks as one.
 func (s *Setup) Run(ctx context.Context) error {
-	if err := s.mayChange(); err != nil {
-		return err
-	}
 	m, err := s.look(ctx)
 	if err != nil {
 		return err
@@ -86,59 +81,9 @@ func (s *Setup) plan(ctx context.Context, m *facts) (*plan, error) {
 	}
 }
 
-// mayChange returns an error if this process cannot install anything.
-func (s *Setup) mayChange() error {
-	if os.Geteuid() != 0 && s.Print {
-		return errors.New("only root can read how HAProxy runs: run sudo buoy setup --print")
-	}
-	if os.Geteuid() != 0 {
-		return errors.New("setup changes the system: run sudo buoy setup")
-	}
-	if _, err := os.Stat("/run/systemd/system"); err != nil {
-		return remedy.Add(errors.New("systemd does not run here, as in a container"), "write the files by hand: /usr/share/doc/buoy/docs/by-hand.md")
-	}
-	if _, err := user.Lookup(daemonUser); err != nil {
-		return remedy.Add(fmt.Errorf("there is no user %s", daemonUser), "install the package: apt install ./buoy_*.deb")
-	}
-	return nil
-}
-
 // say prints a line for people, or several.
 func (s *Setup) say(format string, args ...any) {
 	fmt.Fprintln(s.Out, oneline.CleanLines(fmt.Sprintf(format, args...)))
-}
-
-// complete adds what a member lacks, and says what can be done next.
-func (s *Setup) complete(ctx context.Context, m *facts) error {
-	status := m.status
-	if s.Join != "" && s.isElsewhere(ctx, m) {
-		leave := "sudo buoy leave"
-		if len(status.Members) == 1 { // it cannot leave
-			leave = "sudo systemctl stop buoy && sudo rm -r /var/lib/buoy && sudo systemctl start buoy"
-		}
-		return remedy.Add(fmt.Errorf("%s is in another cluster than %s", status.Self, s.Join), "to join that one, first leave this one: %s", leave)
-	}
-	if s.Join != "" {
-		s.say("%s is already in cluster %s.", status.Self, status.Cluster)
-	}
-	if err := s.awaitStatus(ctx, catchUpTimeout, "waiting until this node has caught up", hasPlace); err != nil {
-		return remedy.Add(errors.New("this node has lost contact with its cluster"), "see why: buoy status")
-	}
-	p := &plan{do: stay, haproxy: m.missingLines(ctx)}
-	if len(p.haproxy.Added) == 0 {
-		if m.config.Provider.Cloud != nil && status.Paused == nil {
-			if err := s.awaitAddresses(ctx, m); err != nil {
-				return err
-			}
-		}
-		s.say("%s is in cluster %s (%s), and nothing is missing. To add a machine:\n    sudo buoy invite",
-			status.Self, status.Cluster, voters(status.Raft.Voters))
-		return nil
-	}
-	if err := s.confirm(ctx, p); err != nil || s.Print {
-		return err
-	}
-	return s.changeHAProxy(ctx, m, p)
 }
 
 func voters(n int) string {

@@ -21,7 +21,7 @@ import (
 func newSetup(t *testing.T, o Options) (*Setup, *strings.Builder) {
 	t.Helper()
 	out := &strings.Builder{}
-	s := &Setup{Options: o, Config: filepath.Join(t.TempDir(), "buoy.yaml"), Out: out}
+	s := &Setup{Options: o, Config: filepath.Join(t.TempDir(), "buoy.yaml"), Out: out, Machine: ThisMachine()}
 	s.Terminal = ask.Terminal{In: strings.NewReader(""), Out: out}
 	return s, out
 }

@@ -66,7 +66,7 @@ func (s *Setup) planJoin(ctx context.Context, m *facts) (*plan, error) {
 		s.addFile(p, m.cloud.TokenFile, a.token)
 	}
 	shared := answer.Config
-	if m.haproxy != nil && keepalivedRuns(ctx) {
+	if m.haproxy != nil && s.keepalivedRuns(ctx) {
 		c, err := fromKeepalived(m)
 		if err != nil {
 			return nil, err

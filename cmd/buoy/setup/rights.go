@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -81,16 +80,12 @@ func (s *Setup) replaceToken(ctx context.Context, m *facts, refusal string) erro
 	if err != nil {
 		return err
 	}
-	user, err := doctor.Credential(daemonUser)
-	if err != nil {
-		return err
-	}
-	if err := replaceFile(path, a.token+"\n", 0o600, int(user.Uid)); err != nil {
+	if err := replaceFile(path, a.token+"\n", 0o600, owner{s.daemonUID, -1}); err != nil {
 		return err
 	}
 	if m.isMember() && len(m.status.Members) > 1 {
 		s.say("Now run sudo buoy setup on the other balancers, which still have the old one.")
 	}
 	defer s.notice("waiting for buoy to restart")()
-	return systemctl(ctx, "restart", "buoy.service")
+	return s.Machine.systemctl(ctx, "restart", "buoy.service")
 }

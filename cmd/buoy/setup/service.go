@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/examples"
-	"github.com/buoy-lb/buoy/internal/program"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
@@ -21,6 +20,8 @@ const (
 	// noticeAfter is the time after which a person is told what the command waits for.
 	noticeAfter = time.Second
 )
+
+const bridgeUnit = "buoy-bridge.service"
 
 // addressUnit is the unit that gives this machine an address at each boot.
 func addressUnit(ip netip.Addr) string { return fmt.Sprintf("buoy-address@%s.service", ip) }
@@ -33,36 +34,52 @@ func (s *Setup) startUnits(ctx context.Context, p *plan) error {
 		}
 	}
 	if p.layer2 {
-		if err := giveRights(ctx); err != nil {
+		if err := s.giveRights(ctx); err != nil {
 			return err
 		}
 	}
 	if p.anew {
-		if err := systemctl(ctx, "stop", "buoy.service"); err != nil {
+		if err := s.Machine.systemctl(ctx, "stop", "buoy.service"); err != nil {
 			return err
 		}
 	}
 	if err := s.enable(ctx, "buoy.service"); err != nil || !p.bridge {
 		return err
 	}
-	return startBridge(ctx)
+	return s.startBridge(ctx)
 }
 
 // startBridge enables the bridge. Whether the machine can have one, its unit finds out by itself.
-func startBridge(ctx context.Context) error {
+func (s *Setup) startBridge(ctx context.Context) error {
 	return errors.Join(
-		systemctl(ctx, "--quiet", "enable", "buoy-bridge.service"),
-		systemctl(ctx, "start", "--no-block", "buoy-bridge.service"))
+		s.Machine.systemctl(ctx, "--quiet", "enable", bridgeUnit),
+		s.Machine.systemctl(ctx, "start", "--no-block", bridgeUnit))
 }
 
 // enable starts a unit, now and at each boot.
 func (s *Setup) enable(ctx context.Context, unit string) error {
+	return s.runOnUnit(ctx, "enable", "--now", unit)
+}
+
+// runOnUnit runs systemctl with arguments that start a unit, which is the last of them.
+func (s *Setup) runOnUnit(ctx context.Context, args ...string) error {
+	unit := args[len(args)-1]
 	defer s.notice("waiting for %s to start", unit)()
-	if err := systemctl(ctx, "--quiet", "enable", "--now", unit); err != nil {
-		return remedy.Add(fmt.Errorf("%s does not start: %w", unit, err), "see why: journalctl -u %s; then try again", strings.TrimSuffix(unit, ".service"))
+	if err := s.Machine.systemctl(ctx, append([]string{"--quiet"}, args...)...); err != nil {
+		return remedy.Add(&unitError{unit, err}, `see why with "journalctl -u %s", then try again`, strings.TrimSuffix(unit, ".service"))
 	}
 	return nil
 }
+
+// unitError means that systemd could not start a unit.
+type unitError struct {
+	unit string
+	err  error
+}
+
+func (e *unitError) Error() string { return fmt.Sprintf("%s does not start: %v", e.unit, e.err) }
+
+func (e *unitError) Unwrap() error { return e.err }
 
 // notice says what the command waits for, if that takes more than a moment. The caller calls the function that it returns
 // at the end.
@@ -79,22 +96,11 @@ func (s *Setup) notice(format string, args ...any) func() {
 	}
 }
 
-func systemctl(ctx context.Context, args ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	out, err := program.Run(ctx, append([]string{"systemctl"}, args...), nil)
-	if said := strings.TrimSpace(out.Stderr); err != nil && said != "" {
-		first, _, _ := strings.Cut(said, "\n")
-		return errors.New(first)
-	}
-	return err
-}
-
 // giveRights lets the daemon change the addresses of this machine.
-func giveRights(ctx context.Context) error {
-	const dir = "/etc/systemd/system/buoy.service.d"
+func (s *Setup) giveRights(ctx context.Context) error {
+	dir := filepath.Join(s.Machine.unitDir, "buoy.service.d")
 	return errors.Join(
 		os.MkdirAll(dir, 0o755),
-		replaceFile(filepath.Join(dir, "layer2.conf"), examples.Layer2, 0o644, 0),
-		systemctl(ctx, "daemon-reload"))
+		replaceFile(filepath.Join(dir, "layer2.conf"), examples.Layer2, 0o644, thisUser),
+		s.Machine.systemctl(ctx, "daemon-reload"))
 }

@@ -1,0 +1,125 @@
+package setup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"strings"
+	"time"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/assigner/clouds"
+	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
+	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
+	"github.com/buoy-lb/buoy/internal/api"
+	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/internal/program"
+	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// doctorTimeout is far more than `buoy doctor` takes, which gives up on each examination by itself.
+const doctorTimeout = time.Minute
+
+// Daemon is the daemon of this machine, as [api.Local] reaches it.
+type Daemon interface {
+	Status(ctx context.Context) (view.Status, error)
+	Init(ctx context.Context, takeOver, paused bool) (notes []string, err error)
+	Join(ctx context.Context, address string, replace bool, progress func(string)) error
+	Invite(ctx context.Context, token bool) (api.Invitation, error)
+	Reload(ctx context.Context) (changed []string, err error)
+}
+
+// Machine is all that setup does with root's rights, with systemd or with the network around it. Tests replace it.
+type Machine struct {
+	// findOwner returns the ID of the daemon's user, or an error if this process cannot install anything.
+	findOwner func(printOnly bool) (uid int, err error)
+	systemctl func(ctx context.Context, args ...string) error
+	unitDir   string // where systemd finds the operator's additions to units
+	// findHAProxy returns errStopped if HAProxy is installed and does not run.
+	findHAProxy func() (*haproxycfg.Running, error)
+	// testHAProxy returns why the HAProxy of the package does not start; "" if that is not known.
+	testHAProxy func(ctx context.Context, since time.Time) string
+	mayOpen     func(socket string) bool // whether the daemon may open this stats socket
+	findCloud   func(ctx context.Context) (clouds.Cloud, assigner.Place)
+	examine     func(ctx context.Context, config string) ([]doctor.Finding, error)
+}
+
+// ThisMachine returns the machine on which this process runs.
+func ThisMachine() Machine {
+	return Machine{
+		findOwner: findOwner, systemctl: runSystemctl, unitDir: "/etc/systemd/system",
+		findHAProxy: findRunningHAProxy, testHAProxy: haproxycfg.ExplainFailedStart, mayOpen: usableSocket,
+		findCloud: func(ctx context.Context) (clouds.Cloud, assigner.Place) { return wiring.FindCloud(ctx, "") },
+		examine:   runDoctor,
+	}
+}
+
+func findOwner(printOnly bool) (uid int, err error) {
+	if os.Geteuid() != 0 && printOnly {
+		return 0, errors.New(`only root can read how HAProxy runs: run "sudo buoy setup --print"`)
+	}
+	if os.Geteuid() != 0 {
+		return 0, errors.New(`setup changes the system: run "sudo buoy setup"`)
+	}
+	if _, err := os.Stat("/run/systemd/system"); err != nil {
+		return 0, remedy.Add(errors.New("systemd does not run here, as in a container"), "write the files by hand: /usr/share/doc/buoy/docs/by-hand.md")
+	}
+	owner, err := doctor.Credential(daemonUser)
+	if _, unknown := errors.AsType[user.UnknownUserError](err); unknown {
+		return 0, remedy.Add(fmt.Errorf("there is no user %s", daemonUser), `install the package with "apt install ./buoy_*.deb"`)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return int(owner.Uid), nil
+}
+
+func runSystemctl(ctx context.Context, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	out, err := program.Run(ctx, append([]string{"systemctl"}, args...), nil)
+	if said := strings.TrimSpace(out.Stderr); err != nil && said != "" {
+		first, _, _ := strings.Cut(said, "\n")
+		return errors.New(first)
+	}
+	return err
+}
+
+// errStopped means that HAProxy is installed, and does not run.
+var errStopped = errors.New("HAProxy is not running")
+
+func findRunningHAProxy() (*haproxycfg.Running, error) {
+	r, err := haproxycfg.Find()
+	if _, missing := exec.LookPath("haproxy"); errors.Is(err, haproxycfg.ErrNone) && missing == nil {
+		return nil, errStopped
+	}
+	return r, err
+}
+
+// runDoctor returns the findings of `buoy doctor`. That needs a process of its own, because it gives up root's rights.
+func runDoctor(ctx context.Context, config string) (found []doctor.Finding, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, doctorTimeout)
+	defer cancel()
+	var complaint strings.Builder
+	cmd := exec.CommandContext(ctx, self, "doctor", "--json", "--config", config)
+	cmd.Stderr, cmd.WaitDelay = &complaint, time.Second
+	out, err := cmd.Output()
+	wrong := json.Unmarshal(out, &found)
+	if wrong == nil { // The exit status only repeats whether there is a problem.
+		return found, nil
+	}
+	if said := oneline.Of(strings.TrimPrefix(complaint.String(), "buoy: ")); said != "" {
+		return nil, errors.New(said)
+	}
+	return nil, errors.Join(err, wrong)
+}

@@ -1,0 +1,152 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
+	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// electionTimeout is how long a daemon that has just started usually takes to find its leader. Until then, the doctor would
+// find faults that end by themselves.
+const electionTimeout = 5 * time.Second
+
+var errLostContact = remedy.Add(errors.New("this node has lost contact with its cluster"), `see why with "buoy status"`)
+
+// complete offers the repairs that a member needs, and shows the findings that remain.
+func (s *Setup) complete(ctx context.Context, m *facts) error {
+	if err := s.checkSameCluster(ctx, m); err != nil {
+		return err
+	}
+	_ = s.awaitStatus(ctx, electionTimeout, "waiting until this node has caught up", hasPlace) // The doctor reports a failure.
+	found, failures, err := s.repairAll(ctx, m)
+	if err != nil {
+		return err
+	}
+	status, err := s.Client().Status(ctx)
+	if err != nil {
+		return err
+	}
+	if s.Print || failures != nil || isSettled(m, status) {
+		s.report(status, found)
+		return errors.Join(failures, checkContact(status))
+	}
+	// The wait may take a minute, and the findings may say why it is in vain.
+	s.showFindings(found)
+	if err := s.awaitSettled(ctx, m); err != nil {
+		return err
+	}
+	if found, err = s.examine(ctx, m); err != nil {
+		return err
+	}
+	if status, err = s.Client().Status(ctx); err != nil {
+		return err
+	}
+	s.report(status, found)
+	return nil
+}
+
+// checkSameCluster returns an error if --join names a member of another cluster.
+func (s *Setup) checkSameCluster(ctx context.Context, m *facts) error {
+	if s.Join == "" {
+		return nil
+	}
+	if !s.isElsewhere(ctx, m) {
+		s.say("%s is already in cluster %s.", m.status.Self, m.status.Cluster)
+		return nil
+	}
+	leave := "sudo buoy leave"
+	if len(m.status.Members) == 1 { // it cannot leave
+		leave = "sudo systemctl stop buoy && sudo rm -r /var/lib/buoy && sudo systemctl start buoy"
+	}
+	return remedy.Add(fmt.Errorf("%s is in another cluster than %s", m.status.Self, s.Join), "to join that one, first leave this one:\n    %s", leave)
+}
+
+// checkContact returns an error unless this node has caught up. A tool that restarts one member after the other relies on that.
+func checkContact(status view.Status) error {
+	if hasPlace(status) {
+		return nil
+	}
+	return errLostContact
+}
+
+// isSettled reports whether awaitSettled has nothing to wait for.
+func isSettled(m *facts, status view.Status) bool {
+	return hasPlace(status) && (!needsHolders(m, status) || haveHolders(status.Addresses) && cannotWrite(status) == "")
+}
+
+// needsHolders reports whether setup waits for the cloud, which shows whether the token may move the addresses.
+func needsHolders(m *facts, status view.Status) bool {
+	return m.config.Provider.Cloud != nil && status.Paused == nil
+}
+
+// awaitSettled waits until this node has caught up, and the cloud has confirmed the holders.
+func (s *Setup) awaitSettled(ctx context.Context, m *facts) error {
+	if err := s.awaitStatus(ctx, catchUpTimeout, "waiting until this node has caught up", hasPlace); ctx.Err() != nil {
+		return ctx.Err()
+	} else if err != nil {
+		return errLostContact
+	}
+	if !needsHolders(m, *m.status) {
+		return nil
+	}
+	return s.awaitAddresses(ctx, m)
+}
+
+// examine returns the doctor's problems and warnings.
+func (s *Setup) examine(ctx context.Context, m *facts) ([]doctor.Finding, error) {
+	defer s.notice("examining this machine, as buoy doctor does")()
+	found, err := s.Machine.examine(ctx, s.Config)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("examine this machine: %w", err)
+	}
+	found = slices.DeleteFunc(found, func(f doctor.Finding) bool { return f.State != doctor.Problem && f.State != doctor.Warning })
+	// The doctor asks the HAProxy that runs, and may not notice what the next reload would lose.
+	m.haproxy, _ = s.Machine.findHAProxy() // If there is none, the doctor has said so.
+	isKnown := func(f doctor.Finding) bool {
+		return f.Repair == view.RepairHAProxyLines || f.Repair == view.RepairPorts
+	}
+	if !slices.ContainsFunc(found, isKnown) && len(s.missingLines(ctx, m).Added) > 0 {
+		found = append(found, doctor.Finding{
+			Check: "haproxy", State: doctor.Warning, Code: view.HAProxyLines, Repair: view.RepairHAProxyLines,
+			Found: m.haproxy.Path + " lacks lines that buoy needs", Remedy: `run "sudo buoy setup"`,
+		})
+	}
+	return found, nil
+}
+
+// showFindings prints findings as the doctor does.
+func (s *Setup) showFindings(found []doctor.Finding) {
+	if len(found) > 0 {
+		s.say("")
+	}
+	for _, f := range found {
+		output.Finding(s.Out, string(f.State), f.Check, f.Found, f.Remedy)
+	}
+}
+
+// report prints the findings that remain, or that there are none.
+func (s *Setup) report(status view.Status, found []doctor.Finding) {
+	member := fmt.Sprintf("%s is in cluster %s (%s)", status.Self, status.Cluster, voters(status.Raft.Voters))
+	const invite = "To add a machine:\n    sudo buoy invite"
+	if len(found) == 0 {
+		s.say("%s, and nothing is missing. %s", member, invite)
+		return
+	}
+	s.say("\n%s. This remains:", member)
+	s.showFindings(found)
+	isSmall := slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Code == view.TooFewMembers }) ||
+		slices.ContainsFunc(status.Problems, func(f view.Finding) bool { return f.Code == view.TooFewMembers })
+	if isSmall {
+		s.say("\n%s", invite)
+	}
+}

@@ -1,0 +1,159 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/ask"
+	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
+	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+const (
+	// maxRounds limits how often setup repairs and examines again. Some faults show only once HAProxy runs, and the bridge's
+	// only once the ports are right.
+	maxRounds = 4
+	// noticeTimeout is how long the daemon may take to notice a repair.
+	noticeTimeout = 20 * time.Second
+)
+
+// repairOrder has the repairs that this build knows. Each may need those before it.
+var repairOrder = []view.Repair{
+	view.RepairAddress, view.RepairStartHAProxy, view.RepairRestartHAProxy, view.RepairPorts,
+	view.RepairHAProxyLines, view.RepairBridgeLines, view.RepairStartBridge,
+}
+
+// repair is one change. Several findings may ask for the same one.
+type repair struct {
+	kind    view.Repair
+	address netip.Addr // only with view.RepairAddress
+}
+
+func newRepair(kind view.Repair, address netip.Addr) repair {
+	if kind != view.RepairAddress {
+		return repair{kind: kind}
+	}
+	return repair{kind, address}
+}
+
+// listRepairs returns the repairs that the findings ask for, in order, except those that have been offered.
+func listRepairs(found []doctor.Finding, offered []repair) (all []repair) {
+	for _, kind := range repairOrder {
+		for _, f := range found {
+			if r := newRepair(f.Repair, f.Address); r.kind == kind && !slices.Contains(all, r) && !slices.Contains(offered, r) {
+				all = append(all, r)
+			}
+		}
+	}
+	return all
+}
+
+// repairAll offers each repair once, and returns the findings that remain. failures says which repairs were refused, have
+// failed or have not helped; the others are made all the same. With err, setup cannot go on.
+func (s *Setup) repairAll(ctx context.Context, m *facts) (found []doctor.Finding, failures, err error) {
+	var offered []repair
+	found, err = s.examine(ctx, m)
+	for round := 0; err == nil && round < maxRounds; round++ {
+		var made []repair
+		for _, r := range listRepairs(found, offered) {
+			offered = append(offered, r)
+			failure := s.offerRepair(ctx, m, r, found)
+			if _, unanswered := errors.AsType[*ask.UnansweredError](failure); unanswered || ctx.Err() != nil {
+				return nil, nil, cmp.Or(failure, ctx.Err())
+			}
+			if failure == nil && !s.Print {
+				made = append(made, r)
+			} else if !errors.Is(failure, errNothing) {
+				failures = errors.Join(failures, failure)
+			}
+		}
+		if len(made) == 0 {
+			break
+		}
+		s.awaitNotice(ctx, made)
+		found, err = s.examine(ctx, m)
+	}
+	if failures == nil && !s.Print && len(listRepairs(found, nil)) > 0 {
+		failures = errUnrepaired
+	}
+	return found, failures, err
+}
+
+var errUnrepaired = errors.New("not everything is repaired")
+
+// awaitNotice waits until the daemon's status no longer asks for the repairs that were made. The doctor repeats the status,
+// and would find faults that have ended.
+func (s *Setup) awaitNotice(ctx context.Context, made []repair) {
+	// After a timeout, the next examination shows what remains.
+	_ = s.awaitStatus(ctx, noticeTimeout, "waiting until the daemon has noticed the change", func(v view.Status) bool {
+		return !slices.ContainsFunc(v.Problems, func(f view.Finding) bool {
+			return f.Member == v.Self && slices.Contains(made, newRepair(f.Repair, f.Address))
+		})
+	})
+}
+
+// offerRepair shows the findings that ask for r and what would change, asks, and makes the change.
+func (s *Setup) offerRepair(ctx context.Context, m *facts, r repair, found []doctor.Finding) error {
+	s.say("")
+	for _, f := range found {
+		if newRepair(f.Repair, f.Address) == r {
+			output.Finding(s.Out, string(f.State), f.Check, f.Found, "") // The repair takes the place of the remedy.
+		}
+	}
+	switch r.kind {
+	case view.RepairAddress:
+		// The unit is still active after somebody has removed the address, so starting it would do nothing.
+		unit := addressUnit(r.address)
+		return s.offerCommands(ctx, fmt.Sprintf("%s is on lo", r.address), []string{"enable", unit}, []string{"restart", unit})
+	case view.RepairStartHAProxy:
+		return s.offerHAProxyStart(ctx, "start")
+	case view.RepairRestartHAProxy:
+		return s.offerHAProxyStart(ctx, "restart")
+	case view.RepairPorts, view.RepairHAProxyLines:
+		return s.offerCheckRepair(ctx, m, r.kind)
+	case view.RepairBridgeLines:
+		return s.offerBridgeLines(ctx, m)
+	default:
+		return s.offerCommands(ctx, "the bridge is started", []string{"start", bridgeUnit})
+	}
+}
+
+// offerCommands shows the arguments for systemctl, asks, and runs them. Each ends with a unit. result says what holds then.
+func (s *Setup) offerCommands(ctx context.Context, result string, commands ...[]string) error {
+	s.say("\nThe repair:\n")
+	for _, args := range commands {
+		s.say("    systemctl %s", strings.Join(args, " "))
+	}
+	s.say("")
+	if err := s.goOn(ctx, "Run this?", true); err != nil || s.Print {
+		return err
+	}
+	for _, args := range commands {
+		if err := s.runOnUnit(ctx, args...); err != nil {
+			return err
+		}
+	}
+	s.say("  %s", result)
+	return nil
+}
+
+// offerHAProxyStart offers to start or to restart HAProxy. If HAProxy does not start, the error has its reason.
+func (s *Setup) offerHAProxyStart(ctx context.Context, verb string) error {
+	since := time.Now()
+	err := s.offerCommands(ctx, "HAProxy runs", []string{verb, "haproxy.service"})
+	if _, failed := errors.AsType[*unitError](err); !failed {
+		return err
+	}
+	if reason := s.Machine.testHAProxy(ctx, since); reason != "" {
+		return remedy.Add(fmt.Errorf("HAProxy does not start: %s", reason), `correct that, then run "sudo buoy setup" again`)
+	}
+	return err
+}

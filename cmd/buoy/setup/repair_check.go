@@ -1,0 +1,223 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// offerCheckRepair makes haproxy.cfg and the haproxy check of buoy.yaml fit each other again.
+func (s *Setup) offerCheckRepair(ctx context.Context, m *facts, kind view.Repair) error {
+	host, err := s.rereadHAProxy(ctx, m)
+	if err != nil {
+		return err
+	}
+	p := &plan{do: stay, haproxy: m.haproxy.Propose(host)}
+	if len(p.haproxy.Ports) == 0 {
+		return errNoSite
+	}
+	edited, err := s.editConfig(m.config, s.chooseUpdate(m, p.haproxy, kind), p)
+	if err != nil {
+		return err
+	}
+	switch lacksLines := len(p.haproxy.Added) > 0; {
+	case edited == m.config.Source && !lacksLines:
+		return s.offerReload(ctx, m, true)
+	case edited == m.config.Source:
+		return s.offerLines(ctx, m, p)
+	case lacksLines && p.haproxy.Why != "":
+		return s.handOver(p)
+	case lacksLines:
+		s.say("\n%s lacks:\n\n%s", s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
+	}
+	s.say("\n%s needs:\n\n%s", s.Config, diffLines(m.config.Source, edited))
+	question := "Change this and reload buoy?"
+	if len(p.haproxy.Added) > 0 {
+		question = "Change both files, and reload HAProxy and buoy?"
+	}
+	if err := s.goOn(ctx, question, true); err != nil || s.Print {
+		return err
+	}
+	if err := s.changeHAProxy(ctx, m, p); err != nil {
+		return err
+	}
+	return s.installConfig(ctx, m, edited)
+}
+
+// rereadHAProxy finds HAProxy again, because an earlier repair may have started it or changed its file. It returns what a
+// plan for that file has to know.
+func (s *Setup) rereadHAProxy(ctx context.Context, m *facts) (host haproxycfg.Host, err error) {
+	if !usesHAProxy(m.config) {
+		return host, errors.New("this node checks another load balancer than HAProxy")
+	}
+	if m.haproxy, err = s.Machine.findHAProxy(); err != nil {
+		return host, fmt.Errorf("haproxy.cfg was not changed: %w", err)
+	}
+	s.haproxyFile = m.haproxy.Path
+	arrival, err := wiring.Arrival(ctx, m.config)
+	if err != nil {
+		return host, fmt.Errorf("find where clients arrive: %w", err)
+	}
+	return s.forHAProxy(m, arrival), nil
+}
+
+// chooseUpdate returns the values of the plan that buoy.yaml needs. A socket or a monitor URL that still works stays, because
+// the operator may have chosen it.
+func (s *Setup) chooseUpdate(m *facts, p haproxycfg.Plan, kind view.Repair) config.Update {
+	sockets := m.haproxy.Sockets()
+	u := config.Update{Check: slices.IndexFunc(m.config.Checks, func(c config.Check) bool {
+		return c.HAProxy != nil && slices.Contains(sockets, c.HAProxy.Socket) && s.Machine.mayOpen(c.HAProxy.Socket)
+	})}
+	if u.Check < 0 {
+		u.Check, u.Socket = slices.IndexFunc(m.config.Checks, func(c config.Check) bool { return c.HAProxy != nil }), p.Socket
+	}
+	monitor := m.config.Checks[u.Check].HAProxy.Monitor
+	keepsMonitor, hasPath := m.haproxy.Serves(monitor)
+	if kind == view.RepairPorts {
+		u.Ports = p.Ports
+	} else {
+		keepsMonitor = hasPath
+	}
+	if !keepsMonitor && monitor != p.Monitor {
+		u.Monitor, u.Insecure, u.MonitorOptional = p.Monitor, p.Insecure, p.MonitorAdded
+	}
+	return u
+}
+
+// editConfig returns the text of buoy.yaml with the update. If the operator has to change that file, it prints the values
+// and the lines of p instead.
+func (s *Setup) editConfig(c *config.Config, u config.Update, p *plan) (string, error) {
+	values := c.FormatUpdate(u)
+	if values == "" {
+		return c.Source, nil
+	}
+	edited, why := c.Edit(u)
+	if line, says := haproxycfg.FindTool(c.Source); says != "" {
+		why = fmt.Errorf("line %d says %q", line, says)
+	}
+	if target, err := os.Readlink(s.Config); err == nil {
+		why = fmt.Errorf("it is a link to %s", target)
+	}
+	if why == nil {
+		return edited, nil
+	}
+	if len(p.haproxy.Added) > 0 {
+		s.say("\n%s lacks:\n\n%s", s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
+	}
+	s.say("\nbuoy does not change %s: %v.\nSet these values:\n\n%s\nThen run:\n\n    sudo buoy reload\n    sudo systemctl try-restart buoy-bridge",
+		s.Config, why, indented(values))
+	return "", errNothing
+}
+
+// diffLines returns the lines that an edit removes and adds.
+func diffLines(before, after string) string {
+	split := func(text string) []string { return strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n") }
+	old, edited := split(before), split(after)
+	var diff strings.Builder
+	for len(old) > 0 || len(edited) > 0 {
+		switch {
+		case len(old) > 0 && len(edited) > 0 && old[0] == edited[0]:
+			old, edited = old[1:], edited[1:]
+		case len(old) > 0 && !slices.Contains(edited, old[0]):
+			diff.WriteString("  - " + old[0] + "\n")
+			old = old[1:]
+		default:
+			diff.WriteString("  + " + edited[0] + "\n")
+			edited = edited[1:]
+		}
+	}
+	return diff.String()
+}
+
+// installConfig replaces buoy.yaml, keeps the old file, and makes the daemon and the bridge read the new one. If the daemon
+// refuses the new file, the old one comes back.
+func (s *Setup) installConfig(ctx context.Context, m *facts, text string) error {
+	if now, err := config.Load(s.Config); err != nil || now.Source != m.config.Source {
+		return fmt.Errorf("%s has just changed; try again", s.Config)
+	}
+	info, err := os.Stat(s.Config)
+	if err != nil {
+		return err
+	}
+	backup, err := linkBackup(s.Config)
+	if err != nil {
+		return err
+	}
+	old := info.Sys().(*syscall.Stat_t)
+	if err := replaceFile(s.Config, text, info.Mode(), owner{int(old.Uid), int(old.Gid)}); err != nil {
+		return errors.Join(err, os.Remove(backup))
+	}
+	_, err = s.Client().Reload(ctx)
+	if _, refused := errors.AsType[*fsm.RefusedError](err); refused {
+		return errors.Join(fmt.Errorf("the daemon refuses %s, and the old file is back: %w", s.Config, err), os.Rename(backup, s.Config))
+	}
+	s.say("  %s was changed; the old one is %s", filepath.Base(s.Config), filepath.Base(backup))
+	if err != nil {
+		return fmt.Errorf("reload the daemon: %w", err)
+	}
+	if m.config, err = config.Load(s.Config); err != nil {
+		return err
+	}
+	return s.runOnUnit(ctx, "try-restart", bridgeUnit) // The bridge reads buoy.yaml only when it starts.
+}
+
+// linkBackup gives a file a second name that no earlier backup has, and returns that name.
+func linkBackup(path string) (string, error) {
+	backup := path + ".before-setup"
+	for n := 2; ; n++ {
+		if err := os.Link(path, backup); !errors.Is(err, fs.ErrExist) {
+			return backup, err
+		}
+		backup = fmt.Sprintf("%s.before-setup.%d", path, n)
+	}
+}
+
+// offerLines shows the lines that haproxy.cfg lacks, asks, and adds them.
+func (s *Setup) offerLines(ctx context.Context, m *facts, p *plan) error {
+	if err := s.confirm(ctx, p); err != nil || s.Print {
+		return err
+	}
+	return s.changeHAProxy(ctx, m, p)
+}
+
+// offerReload is the repair if the files are right, and have not been read. withDaemon includes buoy.yaml.
+func (s *Setup) offerReload(ctx context.Context, m *facts, withDaemon bool) error {
+	question := "Test the file and reload HAProxy?"
+	if withDaemon {
+		question = "Test the file, and reload HAProxy and buoy?"
+	}
+	s.say("\n%s has all lines. The repair is a reload, so that they are used.", s.haproxyFile)
+	if err := s.goOn(ctx, question, true); err != nil || s.Print {
+		return err
+	}
+	reloaded := s.notice("waiting for HAProxy to reload")
+	err := m.haproxy.Reread(ctx)
+	reloaded()
+	if err != nil {
+		return err
+	}
+	s.say("  HAProxy was reloaded")
+	if !withDaemon {
+		return nil
+	}
+	changed, err := s.Client().Reload(ctx)
+	if err != nil {
+		return fmt.Errorf("reload the daemon: %w", err)
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	return s.runOnUnit(ctx, "try-restart", bridgeUnit)
+}
