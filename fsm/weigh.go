@@ -49,6 +49,11 @@ func (s *Service) lost(b Backend) bool {
 	return b.State == BackendBroken && b.Missed || b.State == BackendAbsent && s.Stopped
 }
 
+// wants reports whether a holder with the Service s is meant to serve b: it has neither shut nor retired b.
+func (s *Service) wants(b Backend) bool {
+	return b.State != BackendShut && (b.State != BackendAbsent || s.Stopped)
+}
+
 // serves reports whether a standby with the Service s would certainly serve the clients of b.
 func (s *Service) serves(b Backend) bool {
 	return b.State == BackendWorks && !b.Failing && !s.Dead && !s.Stopped
@@ -137,8 +142,7 @@ func (p *placer) shortfall(holder, c Candidate) int {
 	size := 0
 	for _, b := range p.inDemand(here) {
 		other, listed := there.backend(b.Name)
-		wanted := b.State != BackendShut && (b.State != BackendAbsent || here.Stopped)
-		if wanted && !there.serves(other) && (listed || !b.Port) {
+		if here.wants(b) && !there.serves(other) && (listed || !b.Port) {
 			size += b.Size
 		}
 	}

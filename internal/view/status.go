@@ -19,6 +19,8 @@ type Status struct {
 	Raft      Raft      `json:"raft"`
 	Members   []Member  `json:"members"` // by name
 	Addresses []Address `json:"floating_ips"`
+	// Backends is missing without a leader, in older builds, and if no balancer reports what clients use.
+	Backends *BackendTable `json:"backends,omitempty"`
 	// Next is the member that would take over the address if its holder failed now; null if there is none.
 	Next           *Successor  `json:"next"`
 	LastTransition *Transition `json:"last_transition"`
