@@ -51,7 +51,7 @@ func (m *Member) addStanding(standing fsm.Standing, ip Address) {
 // clientsCutOff returns the problem that the clients of ip do not reach its holder, with what keeps the address there.
 func (s Status) clientsCutOff(ip Address, holder Member) Finding {
 	fact := fmt.Sprintf("clients do not reach %s on %s: %s", ip.IP, holder.ID, ip.CutOff)
-	remedy := repairPublicSide(holder)
+	remedy := s.repairPublicSide(holder)
 	if cause, found := s.find(holder.ID, AddressMissing); found {
 		remedy = cause.Remedy
 	}
@@ -64,6 +64,9 @@ func (s Status) clientsCutOff(ip Address, holder Member) Finding {
 	case !ip.Reach.MoveMayHelp:
 		fact += ". The fault seems to follow the address, so it stays"
 		remedy = "see whether the cloud has blocked the address; if not, try \"buoy transfer\", or unassign the address in the cloud's console and assign it again"
+		if s.OnOwnNetwork() {
+			remedy = `see whether a router or a firewall blocks the address, or another machine uses it; if not, try "buoy transfer"`
+		}
 	case !ip.Reach.Enforced:
 		fact += ". It stays there, because a balancer runs an older build or has outside: false"
 		remedy += ", or move the address with \"buoy transfer\""
@@ -72,9 +75,12 @@ func (s Status) clientsCutOff(ip Address, holder Member) Finding {
 }
 
 // repairPublicSide returns what to do about a balancer that clients do not reach.
-func repairPublicSide(m Member) string {
+func (s Status) repairPublicSide(m Member) string {
 	if m.FaultByKernel {
 		return fmt.Sprintf("repair the public network of %s: \"ip address\" and \"ip route\" there show what is missing", m.ID)
+	}
+	if s.OnOwnNetwork() {
+		return fmt.Sprintf("check the firewall on %s, and its link to the clients' network", m.ID)
 	}
 	return fmt.Sprintf("check the firewall on %s, the cloud's firewall for it, and its public network", m.ID)
 }
@@ -89,7 +95,7 @@ func (s Status) ofReach() (found []Finding) {
 			continue
 		case m.PublicFault != "":
 			fact := fmt.Sprintf("clients would not reach %s: %s", m.ID, m.PublicFault)
-			found = append(found, Warning(PubliclyUnreachable, fact, repairPublicSide(m)).About(m.ID))
+			found = append(found, Warning(PubliclyUnreachable, fact, s.repairPublicSide(m)).About(m.ID))
 		case m.LosesProbesAt != "":
 			fact := fmt.Sprintf("connections to %s at %s get lost, and connections to another balancer do not", m.ID, m.LosesProbesAt)
 			found = append(found, Warning(ConnectionsLost, fact, "compare their firewalls and their load").About(m.ID))
