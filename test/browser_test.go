@@ -30,6 +30,9 @@ import (
 // other things, too.
 const browserBound = time.Minute
 
+// remoteHost is a name for 127.0.0.1 that the browser takes for another machine, so that plain http there is not secure.
+const remoteHost = "lb1.test"
+
 // browser is a headless Chromium. It is spoken to over two pipes, in the DevTools protocol:
 // JSON documents with a zero byte after each. What is needed of it is here; a client library
 // would bring the whole protocol, and fails at what newer browsers add to it.
@@ -85,7 +88,7 @@ func newBrowser(t *testing.T) *browser {
 	// Its own sandbox does not work for root; /dev/shm is tiny in containers.
 	cmd := exec.Command(path, "--headless", "--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu", "--hide-scrollbars",
 		"--no-first-run", "--disable-extensions", "--disable-background-networking", "--no-proxy-server",
-		"--user-data-dir="+dir, "--remote-debugging-pipe", "about:blank")
+		"--host-resolver-rules=MAP "+remoteHost+" 127.0.0.1", "--user-data-dir="+dir, "--remote-debugging-pipe", "about:blank")
 	cmd.Env = append(os.Environ(), "HOME="+dir)
 	cmd.ExtraFiles = []*os.File{theirIn, theirOut} // 3 and 4
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -222,6 +225,12 @@ func (p *tab) until(expression string) {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
+}
+
+// click clicks on the first element that matches a selector, as a user does.
+func (p *tab) click(selector string) {
+	p.t.Helper()
+	p.call("Runtime.evaluate", map[string]any{"expression": fmt.Sprintf("document.querySelector(%q).click()", selector), "userGesture": true}, nil)
 }
 
 // spoken is what a screen reader makes of the page: the role and name of each thing, a line each.

@@ -3,6 +3,7 @@
 package test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -40,6 +41,10 @@ func TestE2EStatusPage(t *testing.T) {
 	if size := live.eval("performance.getEntriesByType('navigation')[0].transferSize").(float64); size > maxPage || size == 0 {
 		t.Errorf("the page takes %v bytes", size)
 	}
+	clients, stopClients := context.WithCancel(t.Context())
+	defer stopClients()
+	go s.w.NewClient().Run(clients)
+	live.until(serviceRow("app", "serves serves serves"))
 	plain := b.open("http://"+s.w.Node("lb2").HTTPAddress+"/", false)
 	plain.until(headline("lb1"))
 
@@ -47,6 +52,9 @@ func TestE2EStatusPage(t *testing.T) {
 	live.until(headline("lb2"))
 	live.until("document.querySelector('[role=status]').textContent.startsWith('warning: 203.0.113.10 is on lb2')")
 	live.until("document.querySelector('h3').textContent.startsWith('lb1 → lb2')")
+	live.until(serviceRow("app", "serves cannot serves"))
+	live.until("document.querySelector('.fact').textContent === 'HAProxy is not running on lb1'")
+	live.until("document.querySelector('code').textContent === 'sudo systemctl start haproxy'")
 	if screenshots {
 		takeScreenshot(s, live, "status-page.png", "light")
 		takeScreenshot(s, live, "status-page-dark.png", "dark")
@@ -81,6 +89,11 @@ func headline(holder string) string {
 	return "document.querySelector('h1').textContent === '" + sandbox.Address.String() + " is on " + holder + "'"
 }
 
+// serviceRow is true on a page whose table of backends has these cells for the named backend.
+func serviceRow(backend, cells string) string {
+	return fmt.Sprintf(`[...document.querySelectorAll('.service [data-key=%q] td')].map((td) => td.textContent).join(' ') === %q`, backend, cells)
+}
+
 // takeScreenshot writes a picture to docs/. It shows the sandbox under the names of the documentation.
 func takeScreenshot(s *story, p *tab, file, scheme string) {
 	words := []string{"<b>sandbox</b>", "<b>web</b>", ">dev<", ">0.1.0<"}
@@ -92,7 +105,7 @@ func takeScreenshot(s *story, p *tab, file, scheme string) {
 	var picture []byte
 	for refreshed := true; refreshed; refreshed = strings.Contains(p.eval("document.body.innerHTML").(string), s.w.Node("lb1").Address) {
 		html := strings.NewReplacer(words...).Replace(p.eval("document.body.innerHTML").(string))
-		html = regexp.MustCompile(`/[^ <]*…`).ReplaceAllString(html, "/run/haproxy/admin.so…") // cut in the table
+		html = regexp.MustCompile(`>port \d+<`).ReplaceAllString(html, ">port 80<")
 		body, err := json.Marshal(html)
 		s.must(err)
 		p.eval("document.body.innerHTML = " + string(body))

@@ -29,7 +29,7 @@ var (
 		"script": func() template.HTML { return template.HTML("<script>" + pageJS + "</script>") },
 		"ago":    view.Ago, "duration": view.FormatMillis,
 		"clock":   func(t time.Time) string { return t.Local().Format(time.DateTime) },
-		"verdict": view.Verdict, "whole": whole,
+		"verdict": view.Verdict, "whole": whole, "commands": markCommands, "failed": listFailedChecks,
 		"age": func(now, t time.Time) int { return int(max(now.Sub(t), 0).Seconds()) },
 	}).Parse(pageHTML))
 
@@ -70,26 +70,4 @@ func (c *watcher) page(w http.ResponseWriter, r *http.Request) {
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cache-Control", "no-store")
 	_, _ = w.Write(body.Bytes())
-}
-
-// page is the data of page.html.
-type page struct {
-	snapshot
-	Moves []view.Transition // the newest first
-}
-
-// Sorted returns the members, those that have an address first.
-func (p page) Sorted() []view.Member {
-	rank := func(m view.Member) int {
-		if slices.ContainsFunc(p.Addresses, func(ip view.Address) bool { return ip.Holder == m.ID }) {
-			return 0
-		}
-		return 1
-	}
-	return slices.SortedStableFunc(slices.Values(p.Members), func(a, b view.Member) int { return rank(a) - rank(b) })
-}
-
-// Listed reports whether the page lists each address below the headline.
-func (p page) Listed() bool {
-	return len(p.Addresses) > 1 || p.Raft.Leader == "" && !p.Electing()
 }

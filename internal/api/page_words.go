@@ -1,0 +1,160 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// page is the data of page.html.
+type page struct {
+	snapshot
+	Moves []view.Transition // the newest first
+}
+
+// Title returns what goes wrong for clients, or else where the addresses are.
+func (p page) Title() string {
+	moving := slices.ContainsFunc(p.Addresses, func(ip view.Address) bool { return ip.Moving != nil })
+	if len(p.Problems) == 0 || moving {
+		return p.Headline()
+	}
+	switch worst := p.Problems[0]; {
+	case worst.Code == view.Unserved && worst.Member != "":
+		return "Clients are not served on " + worst.Member
+	case worst.Code == view.NoServer && worst.Member != "":
+		return "Clients get errors on " + worst.Member
+	case worst.Code == view.ClientsCutOff && worst.Member != "":
+		return "Clients do not reach " + worst.Member
+	case worst.Code == view.Unheld && worst.Address.IsValid():
+		return "No member has " + worst.Address.String()
+	}
+	return p.Headline()
+}
+
+// Listed reports whether the page lists each address below the title, because the title does not say where it is.
+func (p page) Listed() bool {
+	aboutClients := p.Title() != p.Headline() && p.Problems[0].Code != view.Unheld
+	return aboutClients || len(p.Addresses) > 1 || p.Raft.Leader == "" && !p.Electing()
+}
+
+// WithoutHolder reports whether no machine has the addresses, whatever the log says. On an own network only a leader has them.
+func (p page) WithoutHolder() bool {
+	return p.OnOwnNetwork() && p.Raft.Leader == "" && !p.Electing() && p.Others == nil
+}
+
+// DescribeConfirmation returns how certain the holder of ip is. The page adds the time of the confirmation, if there is one.
+func (p page) DescribeConfirmation(ip view.Address) string {
+	switch {
+	case ip.VerifiedAt == nil && p.Raft.Leader == "":
+		return "as last known"
+	case ip.VerifiedAt == nil:
+		return "not confirmed yet"
+	case ip.Holder == "":
+		return "checked"
+	case ip.State == view.AddressClaimed, ip.State == view.AddressPaused:
+		return "confirmed"
+	}
+	return "last confirmed"
+}
+
+// Holds reports whether m has an address.
+func (p page) Holds(m view.Member) bool {
+	return slices.ContainsFunc(p.Addresses, func(ip view.Address) bool { return ip.Holder == m.ID })
+}
+
+// Sorted returns the members, those that have an address first.
+func (p page) Sorted() []view.Member {
+	holders := slices.DeleteFunc(slices.Clone(p.Members), func(m view.Member) bool { return !p.Holds(m) })
+	return append(holders, slices.DeleteFunc(slices.Clone(p.Members), p.Holds)...)
+}
+
+// Balancers returns the sorted members without the witnesses.
+func (p page) Balancers() []view.Member {
+	return slices.DeleteFunc(p.Sorted(), func(m view.Member) bool { return m.Role != fsm.RoleBalancer })
+}
+
+// pageFinding is a finding with its remedy in the pieces that the page shows.
+type pageFinding struct {
+	view.Finding
+	Advice []view.RemedyPart // the remedy's sentence
+	Steps  []view.RemedyPart // the lines below that sentence
+}
+
+// Findings returns the problems, the worst first.
+func (p page) Findings() (found []pageFinding) {
+	for _, f := range p.Problems {
+		sentence, lines, _ := strings.Cut(f.Remedy, "\n")
+		shown := pageFinding{Finding: f, Advice: markCommands(sentence)}
+		for line := range strings.Lines(lines) {
+			step, isComment := strings.CutPrefix(strings.TrimSpace(line), "# ")
+			// Only Status.Recover has a command on each line. Any other line has come with a name or an error.
+			shown.Steps = append(shown.Steps, view.RemedyPart{Text: step, IsCommand: f.Code == view.NoLeader && !isComment})
+		}
+		if strings.Contains(f.Text, f.Details) {
+			shown.Details = "" // The fold would only repeat the fact.
+		}
+		found = append(found, shown)
+	}
+	return found
+}
+
+// markCommands splits a sentence of buoy's own into words and the commands that it has in double quotes.
+func markCommands(sentence string) []view.RemedyPart {
+	return view.Finding{Remedy: sentence}.RemedyParts()
+}
+
+// listFailedChecks returns the checks of m whose output belongs behind a fold.
+func listFailedChecks(m view.Member) []view.Check {
+	return slices.DeleteFunc(slices.Clone(m.Checks), func(c view.Check) bool { return c.OK || c.Output == "" || m.Off })
+}
+
+// serviceRow is a row of the table that says who can serve the clients. It has a cell for each of the page's Balancers.
+type serviceRow struct {
+	Name  string
+	Cells []serviceCell
+}
+
+type serviceCell struct {
+	Ability fsm.Ability
+	Text    string
+}
+
+var abilityWords = map[fsm.Ability]string{fsm.AbilityServes: "serves", fsm.AbilityBackup: "backup servers only", fsm.AbilityCannot: "cannot"}
+
+// ServiceRows returns whether clients reach each balancer, if that is known of any, and then the backends in use.
+func (p page) ServiceRows() (rows []serviceRow) {
+	balancers := p.Balancers()
+	if slices.ContainsFunc(balancers, func(m view.Member) bool { return m.PubliclyReachable != nil }) {
+		row := serviceRow{Name: "clients reach it"}
+		for _, m := range balancers {
+			row.Cells = append(row.Cells, describeReach(m))
+		}
+		rows = append(rows, row)
+	}
+	if p.Backends == nil {
+		return rows
+	}
+	for _, b := range p.Backends.InUse {
+		row := serviceRow{Name: b.Name}
+		for _, m := range balancers {
+			ability := b.Balancers[m.ID]
+			row.Cells = append(row.Cells, serviceCell{ability, cmp.Or(abilityWords[ability], "unknown")})
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// describeReach returns the cell that says whether clients would reach m.
+func describeReach(m view.Member) serviceCell {
+	switch {
+	case m.PubliclyReachable == nil:
+		return serviceCell{fsm.AbilityUnknown, "unknown"}
+	case *m.PubliclyReachable:
+		return serviceCell{fsm.AbilityServes, "yes"}
+	}
+	return serviceCell{fsm.AbilityCannot, "no"}
+}

@@ -1,0 +1,94 @@
+package viewtest
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// RawError is the output of the check of a stopped HAProxy.
+const RawError = "gone: stats socket /run/haproxy/admin.sock: connection refused; " +
+	"GET http://127.0.0.1:80/buoy-health: dial tcp 127.0.0.1:80: connect: connection refused"
+
+// Faults returns three balancers with this kind of provider: "healthy", and with each of the common faults.
+func Faults(now time.Time, provider string) map[string]view.Status {
+	states := map[string]view.Status{}
+	for name, cause := range map[string]func(*view.Status){
+		"healthy":         func(*view.Status) {},
+		"standby stopped": func(s *view.Status) { stopHAProxy(s, 2) },
+		"standby lacks":   breakBackends,
+		"all stopped":     func(s *view.Status) { stopHAProxy(s, 0, 1, 2); s.Successors = nil },
+		"bridged": func(s *view.Status) {
+			stopHAProxy(s, 0)
+			s.Members[0].Bridge = &view.Bridge{Target: "lb2", Connections: 12}
+		},
+		"cut off":      cutOffClients,
+		"cannot claim": func(s *view.Status) { s.Members[1].Report.ClaimFault = "permission denied" },
+		"no leader":    loseMajority,
+	} {
+		s := healthy(now, provider)
+		cause(&s)
+		s.Complete()
+		states[name] = s
+	}
+	return states
+}
+
+func healthy(now time.Time, provider string) view.Status {
+	s := Status(now)
+	s.Members, s.Successors = nil, []string{"lb2", "lb3"}
+	for i, state := range []view.MemberState{view.StateMaster, view.StateBackup, view.StateBackup} {
+		name := fmt.Sprintf("lb%d", i+1)
+		m := view.NewMember(fsm.Member{
+			ID: name + "-x", Name: name, Address: fmt.Sprintf("10.0.0.%d:7400", i+1), Role: fsm.RoleBalancer, Priority: 110 - 5*i,
+			Provider: provider, ConfigDigest: s.Node.ConfigDigest,
+		}, &fsm.Report{Checks: []fsm.Check{{Name: "haproxy", Known: true, OK: true}}})
+		m.Voter, m.State, m.Eligible, m.PubliclyReachable = true, state, true, new(true)
+		s.Members = append(s.Members, m)
+	}
+	s.Backends = &view.BackendTable{}
+	for _, name := range []string{"port 443", "shop", "api", "static_files_of_the_old_shop"} {
+		all := map[string]fsm.Ability{"lb1": fsm.AbilityServes, "lb2": fsm.AbilityServes, "lb3": fsm.AbilityServes}
+		s.Backends.InUse = append(s.Backends.InUse, fsm.BackendInUse{Name: name, Balancers: all})
+	}
+	return s
+}
+
+func stopHAProxy(s *view.Status, members ...int) {
+	for _, i := range members {
+		m := &s.Members[i]
+		m.State, m.Eligible, m.Reason, m.Report.Health = view.StateFault, false, m.ID+" is in FAULT: haproxy", fsm.HealthFault
+		m.Report.Checks = []fsm.Check{{Name: "haproxy", Known: true, Fault: true, Cause: fsm.CauseGone, Output: RawError}}
+		m.Checks = []view.Check{{Name: "haproxy", Cause: fsm.CauseGone, Output: RawError}}
+		for _, b := range s.Backends.InUse {
+			b.Balancers[m.ID] = fsm.AbilityCannot
+		}
+	}
+}
+
+func breakBackends(s *view.Status) {
+	s.Backends.InUse[1].Balancers["lb3"], s.Backends.InUse[2].Balancers["lb3"] = fsm.AbilityCannot, fsm.AbilityBackup
+	s.Backends.More = 52
+	s.AddVerdicts([]fsm.Verdict{{Holder: "lb1-x", Lacking: map[string][]string{"lb3-x": {"shop", "api"}}}})
+}
+
+func cutOffClients(s *view.Status) {
+	const fault = "no member gets an answer at port 443"
+	s.AddReach([]fsm.Address{{
+		IP: netip.MustParseAddr("203.0.113.10"), Holder: "lb1-x",
+		Reach: fsm.Reach{CutOff: fault, Standings: map[string]fsm.Standing{"lb3-x": {Unreachable: fault}}},
+	}})
+}
+
+func loseMajority(s *view.Status) {
+	s.Raft, s.LeaderID, s.Successors, s.Backends = view.Raft{State: "Candidate", Voters: 3}, "", nil, nil
+	s.Addresses[0].State, s.Addresses[0].VerifiedAt = view.AddressUnverified, nil
+	s.Recover = "  sudo systemctl stop buoy\n  sudo -u buoy buoy --config /etc/buoy/buoy.yaml recover\n  sudo systemctl start buoy"
+	for i := range s.Members {
+		s.Members[i].PubliclyReachable = nil
+	}
+	s.Members[0].State, s.Members[1].State, s.Members[2].State = view.StateBackup, view.StateUnreachable, view.StateUnreachable
+}

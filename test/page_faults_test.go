@@ -1,0 +1,119 @@
+//go:build full
+
+package test
+
+import (
+	"context"
+	"fmt"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/internal/api"
+	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/view/viewtest"
+)
+
+// shownStatus is a daemon whose status the test sets.
+type shownStatus struct{ atomic.Pointer[view.Status] }
+
+func (s *shownStatus) Status(context.Context) view.Status { return *s.Load() }
+func (s *shownStatus) View() view.Status                  { return *s.Load() }
+func (s *shownStatus) History() []view.Transition         { return s.Load().Moves() }
+func (s *shownStatus) Alive() bool                        { return true }
+
+// servePage serves the status page with a first status until the test ends.
+func servePage(t *testing.T, first view.Status) (*shownStatus, *httptest.Server) {
+	shown := &shownStatus{}
+	shown.Store(&first)
+	server := httptest.NewServer(api.PublicHandler(shown))
+	t.Cleanup(func() { stopServing(server) })
+	return shown, server
+}
+
+func stopServing(server *httptest.Server) {
+	server.Listener.Close() // or the page would connect again
+	server.CloseClientConnections()
+	server.Close()
+}
+
+// TestE2EStatusPageFaults: one open page goes through each fault. It shows what a page that is loaded anew would show, and
+// it fits a phone.
+//
+// If BUOY_PAGE_PICTURES names a folder, the test writes a picture of each fault there.
+func TestE2EStatusPageFaults(t *testing.T) {
+	shown, server := servePage(t, viewtest.Faults(time.Now(), "hetzner")["healthy"])
+	b := newBrowser(t)
+	live := b.open(server.URL, true)
+	for _, provider := range []string{"hetzner", "layer2"} {
+		for name, s := range viewtest.Faults(time.Now(), provider) {
+			s.Next = &view.Successor{ID: provider, Reason: name} // tells the test when the page has this status
+			shown.Store(&s)
+			live.until(fmt.Sprintf("document.querySelector('dd').textContent === '%s: %s'", provider, name))
+			live.eval(`window.fresh = null
+				fetch(location.href).then((r) => r.text()).then((html) => fresh = new DOMParser().parseFromString(html, 'text/html'))`)
+			live.until(`[document, fresh].map((d) => d.querySelector('main').innerHTML.replace(/\d+s ago/, '')).reduce((a, b) => a === b)`)
+			live.resize(360)
+			live.until("[document.documentElement, ...document.querySelectorAll('section')].every((e) => e.scrollWidth <= e.clientWidth)")
+			takePictures(live, provider+" "+name)
+		}
+	}
+	if len(b.complaints) > 0 {
+		t.Fatalf("the browser complains:\n%s", strings.Join(b.complaints, "\n"))
+	}
+	stopServing(server)
+	live.until("document.querySelector('[role=alert]').checkVisibility()")
+	takePictures(live, "daemon gone")
+}
+
+// takePictures writes pictures of the page for a phone and a desktop, light and dark, if BUOY_PAGE_PICTURES is set.
+func takePictures(p *tab, name string) {
+	dir := os.Getenv("BUOY_PAGE_PICTURES")
+	if dir == "" {
+		return
+	}
+	for _, width := range []int{360, 900} {
+		p.resize(width)
+		for _, scheme := range []string{"light", "dark"} {
+			file := strings.ReplaceAll(fmt.Sprintf("%s %d %s.png", name, width, scheme), " ", "-")
+			p.must(os.WriteFile(filepath.Join(dir, file), p.screenshot(scheme), 0o644))
+		}
+	}
+}
+
+// TestE2EStatusPageCopy: a click copies a command, also where the browser offers no clipboard API. An open fold, a selection
+// and the button's feedback stay while other findings appear above them.
+func TestE2EStatusPageCopy(t *testing.T) {
+	b := newBrowser(t)
+	for host, command := range map[string]string{"127.0.0.1": "sudo systemctl start haproxy", remoteHost: "sudo systemctl restart haproxy"} {
+		s := viewtest.Faults(time.Now(), "hetzner")["healthy"]
+		s.Warn(view.Warning(view.FailedCheck, "HAProxy is not running on lb3", `run "`+command+`"`).WithDetails(viewtest.RawError))
+		shown, server := servePage(t, s)
+		p := b.open(strings.Replace(server.URL, "127.0.0.1", host, 1), true)
+		p.until(fmt.Sprintf("isSecureContext === %t", host != remoteHost))
+		p.eval("window.setTimeout = () => {}") // The feedback must not end by itself on a slow machine.
+
+		p.click("summary")
+		p.click(".command button")
+		const feedback = `getComputedStyle(document.querySelector('.command button'), '::before').content === '"Copied"'`
+		p.until(feedback)
+		p.eval("getSelection().selectAllChildren(document.querySelector('samp'))")
+
+		worse := s
+		worse.Problems = append([]view.Finding{view.Degraded(view.ManyElections, "something worse", "")}, s.Problems...)
+		worse.Health = view.HealthDegraded
+		shown.Store(&worse)
+		p.until("document.querySelector('.fact').textContent === 'something worse'")
+		p.until("document.querySelector('samp').checkVisibility()")
+		p.until(fmt.Sprintf("getSelection().toString().trim() === %q", viewtest.RawError))
+		p.until(feedback)
+
+		p.eval("document.body.appendChild(document.createElement('textarea')).focus()")
+		p.call("Input.dispatchKeyEvent", map[string]any{"type": "keyDown", "commands": []string{"paste"}}, nil)
+		p.until(fmt.Sprintf("document.querySelector('textarea').value === %q", command))
+	}
+}
