@@ -89,7 +89,7 @@ func takePictures(p *tab, name string) {
 // and the button's feedback stay while other findings appear above them.
 func TestE2EStatusPageCopy(t *testing.T) {
 	b := newBrowser(t)
-	for host, command := range map[string]string{"127.0.0.1": "sudo systemctl start haproxy", remoteHost: "sudo systemctl restart haproxy"} {
+	for host, command := range map[string]string{"127.0.0.1": "sudo systemctl start haproxy", remoteHost: "sudo firewall-cmd --add-port=7400/tcp && echo <done>"} {
 		s := viewtest.Faults(time.Now(), "hetzner")["healthy"]
 		s.Warn(view.Warning(view.FailedCheck, "HAProxy is not running on lb3", `run "`+command+`"`).WithDetails(viewtest.RawError))
 		shown, server := servePage(t, s)
