@@ -51,6 +51,12 @@ const (
 	EventClock       EventKind = "clock"
 	EventNames       EventKind = "dns"
 	EventCertificate EventKind = "certificate"
+	// EventHAProxyConfig: haproxy.cfg on the member Subject no longer fits its buoy.yaml.
+	EventHAProxyConfig EventKind = "haproxy_cfg"
+	// EventBridgeBroken: the bridge of the member Subject does not run, or other bridges cannot use that member.
+	EventBridgeBroken EventKind = "bridge_broken"
+	// EventAddressMissing: the member Subject lacks the local address at which clients arrive.
+	EventAddressMissing EventKind = "address_missing"
 )
 
 // Phase is the phase of a problem; it is empty in other events.

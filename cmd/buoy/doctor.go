@@ -7,7 +7,6 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
-	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
 )
 
 func newDoctorCommand(g *globals) *cobra.Command {
@@ -19,7 +18,8 @@ func newDoctorCommand(g *globals) *cobra.Command {
 configuration names, the token and its permissions, how the address arrives, HAProxy, ports,
 hooks, the clock, the other members, and settings that differ between them. It changes nothing.
 
-Run it as root: it checks as the user that the daemon runs as.
+Run it as root: it lets HAProxy test its files, and then checks as the user that the daemon
+runs as. "sudo buoy setup" offers to repair what it can.
 
 Exit status 0: no problem, but maybe warnings. 1: a problem. 2: the command line or the
 configuration is wrong.`,
@@ -34,7 +34,7 @@ configuration is wrong.`,
 				return err
 			}
 			doctor.TakeProxy(cmd.Context(), g.config)
-			n := doctor.Node{Path: g.config, Config: cfg, Version: version, Sites: upkeep.Named(cmd.Context(), cfg, true)}
+			n := doctor.Node{Path: g.config, Config: cfg, Version: version, AsRoot: doctor.ExamineAsRoot(cmd.Context(), cfg)}
 			n.User, err = doctor.Become(g.config, cfg.Node.DataDir)
 			if err != nil {
 				return &usageError{cmd.CommandPath(), err}

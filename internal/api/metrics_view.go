@@ -68,6 +68,7 @@ func (m sink) view(s view.Status) {
 	}
 	if !known || leader.Self {
 		m.set("problems", "Number of problems that make buoy status exit with 1.", float64(s.Unsettled()))
+		m.findings(s.Problems)
 	}
 	if leader.Self {
 		m.cluster(s)
@@ -89,6 +90,17 @@ func (m sink) view(s view.Status) {
 		for _, name := range c.Missing {
 			m.flag("backend_missing", "1 for each backend of HAProxy that has no working server.", true, "check", c.Name, "backend", name)
 		}
+	}
+}
+
+// findings writes how many findings there are of each kind.
+func (m sink) findings(found []view.Finding) {
+	count := map[[3]string]int{}
+	for _, f := range found {
+		count[[3]string{string(f.Code), string(f.Health), f.Member}]++
+	}
+	for kind, n := range count {
+		m.set("findings", "Number of findings that buoy status shows.", float64(n), "code", kind[0], "health", kind[1], "member", kind[2])
 	}
 }
 

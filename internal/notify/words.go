@@ -104,6 +104,12 @@ func (id Identity) summary(a alert) string {
 		return e.Subject + either(" cannot resolve names", " can resolve names again")
 	case fsm.EventCertificate:
 		return "a certificate on " + e.Subject + either(" expires soon, or has expired", " has been renewed")
+	case fsm.EventHAProxyConfig:
+		return "haproxy.cfg on " + e.Subject + either(" no longer fits buoy.yaml", " fits buoy.yaml again")
+	case fsm.EventBridgeBroken:
+		return "the bridge " + either("needs attention on ", "works again on ") + e.Subject
+	case fsm.EventAddressMissing:
+		return e.Subject + either(" lacks the address at which clients arrive", " has the address at which clients arrive again")
 	}
 	return string(e.Kind) + either(": ", " is over: ") + e.Subject
 }

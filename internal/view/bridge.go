@@ -13,9 +13,12 @@ func (s Status) BridgeInUse() bool {
 	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.UsesBridge })
 }
 
-// ofBridges returns a warning for each balancer to which a bridge that is in use cannot relay clients. If the daemon of that
-// balancer has found the cause in haproxy.cfg, there is a warning already.
+// ofBridges returns a warning for each balancer to which a bridge cannot relay clients, once the bridge is in use. If the
+// daemon of that balancer has found the cause in haproxy.cfg, there is a warning already.
 func (s Status) ofBridges() (found []Finding) {
+	if !s.BridgeInUse() {
+		return nil
+	}
 	for _, target := range s.Members {
 		_, knowsCause := s.find(target.ID, BridgeLines)
 		_, portsChanged := s.find(target.ID, PortsChanged)
@@ -24,7 +27,7 @@ func (s Status) ofBridges() (found []Finding) {
 		}
 		for _, from := range s.Members {
 			i := slices.IndexFunc(from.RelayFaults, func(f fsm.RelayFault) bool { return f.Member == target.ID })
-			if i >= 0 && from.UsesBridge {
+			if i >= 0 {
 				found = append(found, describeRelayFault(from.ID, from.RelayFaults[i]))
 				break // The other bridges most likely have the same fault.
 			}

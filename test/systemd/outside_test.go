@@ -21,7 +21,7 @@ func TestOutside(t *testing.T) {
 	const statusLine = "buoy status --check | tr -s '\n ' ' '"
 	anchorOnLoopback := anchor.String() + "/16 dev lo"
 	second.ip("address del " + anchorOnLoopback)
-	first.until("a standby is a warning", statusLine, anchor.String()+" is on no interface")
+	first.until("a standby is a warning", statusLine, " is on no interface")
 	first.until("the standby is no target", "buoy transfer lb2 2>&1 | tr -s '\n ' ' '", "is on no interface")
 
 	first.until("the probes have worked", "buoy status --json", "working_probes")

@@ -62,7 +62,7 @@ func (b *Bridge) sendStates(ctx context.Context, states chan<- fsm.Bridge) {
 		select {
 		case states <- fsm.Bridge{
 			Ready: s.Ready && len(*b.clients.Load()) > 0, Serving: serving, Target: s.Target, Connections: s.Active,
-			Times: used.times, Lasted: used.lasted,
+			Times: used.times, Lasted: used.lasted, Faults: b.targets.faults(time.Now()),
 		}:
 		case <-ctx.Done():
 			return

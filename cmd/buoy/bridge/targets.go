@@ -77,6 +77,9 @@ type proof struct {
 	due      time.Time // when the next test begins
 	slow     bool      // other targets are tried first
 	timeouts int       // of tests in a row
+
+	failingSince time.Time // zero if err is nil, or if the peer has changed since
+	hasWorked    bool      // some test has passed
 }
 
 // target is a port to which the relay can connect.
@@ -113,7 +116,7 @@ func (t *targets) set(peers []peer) {
 		}
 		for address, p := range t.proofs {
 			if address.Addr() == changed.address {
-				p.answered, p.due = false, time.Time{}
+				p.answered, p.due, p.failingSince = false, time.Time{}, time.Time{}
 				t.proofs[address] = p
 			}
 		}
@@ -284,6 +287,10 @@ func (t *targets) record(address netip.AddrPort, how dialect, err error) {
 		if worked && next.timeouts < mostTimeouts {
 			next.how, next.answered, next.err, next.slow = old.how, old.answered, nil, true
 		}
+	}
+	next.hasWorked = old.hasWorked || next.err == nil
+	if next.err != nil {
+		next.failingSince = fsm.Earliest(old.failingSince, now)
 	}
 	t.proofs[address] = next
 	switch {

@@ -5,6 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/clock"
 )
@@ -23,6 +26,38 @@ type bridge struct {
 	mu    sync.Mutex
 	last  *fsm.Bridge // nil: none runs
 	ready time.Time   // when it last was
+
+	worked     bool   // it has been ready at some time, perhaps under an earlier daemon
+	markWorked func() // stores that
+}
+
+// remember makes b keep in dir that the bridge has worked.
+func (b *bridge) remember(dir *datadir.Dir, log hclog.Logger) {
+	b.worked = dir.BridgeHasWorked()
+	b.markWorked = func() {
+		if err := dir.MarkBridgeWorked(); err != nil {
+			log.Warn("the next daemon will not know that the bridge has worked", "error", err)
+		}
+	}
+}
+
+// addHistory sets r.HasWorked, and records if r is the first report of a bridge that is ready.
+func (b *bridge) addHistory(r *fsm.Bridge) {
+	b.mu.Lock()
+	first := r.Ready && !b.worked
+	b.worked = b.worked || r.Ready
+	r.HasWorked = b.worked
+	b.mu.Unlock()
+	if first {
+		b.markWorked()
+	}
+}
+
+// hasWorked reports whether the bridge has ever been ready.
+func (b *bridge) hasWorked() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.worked
 }
 
 // set stores a report; nil if the bridge has ended.

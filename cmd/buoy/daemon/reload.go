@@ -138,6 +138,7 @@ func (p *parts) reload() (changed []string, err error) {
 	p.monitor.Replace(wiring.Checks(p.cfg.Checks, next.Checks, p.site))
 	// In place, so that Run also uses it when it starts the parts again.
 	*p.cfg = *next
+	p.current.Store(next)
 	return changed, nil
 }
 

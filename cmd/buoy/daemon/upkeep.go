@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -10,28 +11,30 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
 	"github.com/buoy-lb/buoy/internal/clock"
-	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
 const (
-	upkeepInterval = 5 * time.Minute
-	upkeepTimeout  = 10 * time.Second
+	upkeepTimeout = 10 * time.Second
 	// upkeepConfirm is the pause before a second look: one lost packet is no problem.
 	upkeepConfirm = 10 * time.Second
 )
 
 // upkeepCheck repeats a check of this machine.
 type upkeepCheck struct {
-	upkeep.Check
-	node  string
-	found atomic.Pointer[view.Finding] // nil: nothing
+	run func(context.Context) []view.Finding
+	// interval is the pause after a run that has found nothing. confirm is the pause after any other run, so that a finding
+	// begins and ends soon.
+	interval, confirm time.Duration
+
+	found atomic.Pointer[[]view.Finding] // what two runs in a row have found; nil before that
 }
 
-// newUpkeep returns the checks for c, a copy, because reloads change the original.
-func newUpkeep(c config.Config) (all []*upkeepCheck) {
-	for _, check := range upkeep.Checks(&c) {
-		all = append(all, &upkeepCheck{Check: check, node: c.Node.ID})
+// newUpkeep returns the checks of this machine. current returns the configuration in use.
+func newUpkeep(current func() *config.Config) (all []*upkeepCheck) {
+	for _, check := range upkeep.Checks(current()) {
+		run := func(ctx context.Context) []view.Finding { return check.Findings(ctx, current()) }
+		all = append(all, &upkeepCheck{run: run, interval: upkeep.Interval, confirm: upkeepConfirm})
 	}
 	return all
 }
@@ -39,35 +42,33 @@ func newUpkeep(c config.Config) (all []*upkeepCheck) {
 // upkeepWarnings returns what the last checks have found.
 func upkeepWarnings(all []*upkeepCheck) (warnings []view.Finding) {
 	for _, c := range all {
-		if f := c.found.Load(); f != nil {
-			warnings = append(warnings, *f)
-		}
+		warnings = append(warnings, c.findings()...)
 	}
 	return warnings
 }
 
-// repeat checks every few minutes until ctx ends.
+func (c *upkeepCheck) findings() []view.Finding {
+	if found := c.found.Load(); found != nil {
+		return *found
+	}
+	return nil
+}
+
+// repeat runs the check again and again until ctx ends.
 func (c *upkeepCheck) repeat(ctx context.Context, log hclog.Logger) {
-	for failures := 0; ; {
-		err := c.once(ctx)
+	var previous []view.Finding
+	for {
+		current := c.runOnce(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		pause := upkeepInterval
-		switch {
-		case err == nil:
-			failures = 0
-			if c.found.Swap(nil) != nil {
-				log.Info("check passes again", "check", c.Code)
-			}
-		case failures == 0:
-			failures, pause = 1, upkeepConfirm
-		default:
-			fact, todo := remedy.Split(err)
-			f := view.Warning(c.Code, c.node+": "+fact, todo).About(c.node)
-			if c.found.Swap(&f) == nil {
-				log.Warn("this machine needs attention", "check", c.Code, "error", err)
-			}
+		confirmed := slices.DeleteFunc(slices.Clone(current), func(f view.Finding) bool { return !hasCode(previous, f.Code) })
+		logChanges(log, c.findings(), confirmed)
+		c.found.Store(&confirmed)
+		previous = current
+		pause := c.interval
+		if len(current) > 0 {
+			pause = c.confirm
 		}
 		if clock.Sleep(ctx, pause) != nil {
 			return
@@ -75,8 +76,26 @@ func (c *upkeepCheck) repeat(ctx context.Context, log hclog.Logger) {
 	}
 }
 
-func (c *upkeepCheck) once(ctx context.Context) error {
+func (c *upkeepCheck) runOnce(ctx context.Context) []view.Finding {
 	ctx, cancel := context.WithTimeout(ctx, upkeepTimeout)
 	defer cancel()
-	return c.Run(ctx)
+	return c.run(ctx)
+}
+
+func hasCode(found []view.Finding, code view.Code) bool {
+	return slices.ContainsFunc(found, func(f view.Finding) bool { return f.Code == code })
+}
+
+// logChanges logs each finding that has begun or ended.
+func logChanges(log hclog.Logger, before, now []view.Finding) {
+	for _, f := range now {
+		if !hasCode(before, f.Code) {
+			log.Warn("this machine needs attention", "check", f.Code, "error", f.Text)
+		}
+	}
+	for _, f := range before {
+		if !hasCode(now, f.Code) {
+			log.Info("check passes again", "check", f.Code)
+		}
+	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
-	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/network"
 )
 
@@ -31,21 +30,17 @@ func (d *doctor) arrival(ctx context.Context) []Finding {
 			found = append(found, d.arrivalOf(ctx, ip)...)
 		}
 	}
-	return append(append(found, d.restart(ctx)...), d.sites(ctx)...)
+	return append(append(found, d.restart(ctx)...), d.sites()...)
 }
 
 // sites compares the clients' ports with those of haproxy.cfg. By default, ports are those of the URLs that the checks ask:
 // a frontend that has only a monitor-uri answers there, whatever happens to the clients.
-func (d *doctor) sites(ctx context.Context) []Finding {
-	_, pid := d.checkup()
-	if pid == 0 || len(d.Config.Ports) == 0 {
-		return nil
+func (d *doctor) sites() []Finding {
+	in := d.installation()
+	if in.unknown != nil || len(d.Config.Ports) == 0 || len(in.CompareWithCheck()) > 0 {
+		return nil // d.bridge or d.haproxyConfig says why.
 	}
-	arrival, unknown := wiring.Arrival(ctx, d.Config)
-	haproxy, err := haproxycfg.Of(pid)
-	if unknown != nil || err != nil {
-		return nil // d.bridge says why
-	}
+	haproxy, arrival := in.HAProxy, in.Arrival
 	sites := haproxy.Propose(haproxycfg.Host{
 		Private: d.Config.Node.Advertise.Addr(), Arrival: arrival, Usable: func(string) bool { return true },
 	}).Ports
@@ -79,15 +74,9 @@ func (d *doctor) arrivalOf(ctx context.Context, ip netip.Addr) []Finding {
 		}
 	}
 	switch {
-	case local == ip && !network.IsOwn(ip):
-		return []Finding{problem(check, fmt.Sprintf("systemctl enable --now buoy-address@%s", ip),
-			"%s is on no interface of this machine, which needs it at all times", ip)}
-	case local == ip:
-		return d.frontends(ctx, ip, local)
-	case anchor && !network.IsOwn(local):
-		return []Finding{problem(check, fmt.Sprintf("ip address add %s/16 dev eth0; repeat this at each boot", local),
-			"packets to %s arrive at the anchor address %s, which is on no interface of this machine", ip, local)}
-	case anchor:
+	case (local == ip || anchor) && !network.IsOwn(local):
+		return []Finding{d.shared(check, Problem, upkeep.MissingAddress(d.Config.Node.ID, ip, local))}
+	case local == ip, anchor:
 		return d.frontends(ctx, ip, local)
 	}
 	custom := fine(check, "packets to %s arrive at the public address %s: this %s has no anchor address, as with a custom image",
@@ -104,7 +93,7 @@ func (d *doctor) frontends(ctx context.Context, ip, local netip.Addr) []Finding 
 		case accepts(ctx, at):
 			found = append(found, fine(check, "%s listens at %s, where packets to %s arrive", d.balancer(), at, ip))
 		case !d.serves():
-			return []Finding{skipped(check, d.balancer()+" does not answer at all")}
+			return []Finding{skipped(check, d.balancer()+" does not pass its check, so its ports were not tested")}
 		default:
 			found = append(found, problem(check, d.listen(at), "%s does not listen at %s, where packets to %s arrive", d.balancer(), at, ip))
 		}
@@ -136,7 +125,7 @@ func (d *doctor) restart(ctx context.Context) []Finding {
 // certificate examines the certificate that clients get.
 func (d *doctor) certificate(ctx context.Context) []Finding {
 	const check = "certificate"
-	err := upkeep.Certificates(ctx, d.Config, d.Sites)
+	err := upkeep.Certificates(ctx, d.Config, d.AsRoot.Sites)
 	if err == nil {
 		err = upkeep.DefaultCertificate(ctx, d.Config)
 	}
@@ -152,7 +141,7 @@ func (d *doctor) certificate(ctx context.Context) []Finding {
 
 // serves reports whether any check of this node's service has passed.
 func (d *doctor) serves() bool {
-	return slices.ContainsFunc(d.checks(), func(f Finding) bool { return f.State == OK })
+	return slices.ContainsFunc(d.checkup().found, func(f Finding) bool { return f.State == OK })
 }
 
 // balancer returns how to call the load balancer on this machine.

@@ -40,7 +40,7 @@ func arrivalDoctor(t *testing.T, droplet dotest.Droplet, members ...view.Member)
 		t.Fatal(err)
 	}
 	t.Cleanup(provider.Close)
-	return &doctor{
+	d := &doctor{
 		Node: Node{Config: &config.Config{
 			Node:        config.Node{Advertise: netip.AddrPortFrom(at.Addr(), 7400)},
 			FloatingIPs: []netip.Addr{netip.MustParseAddr("203.0.113.10")}, Ports: []uint16{at.Port()}, RestartGrace: 10 * time.Second,
@@ -48,8 +48,10 @@ func arrivalDoctor(t *testing.T, droplet dotest.Droplet, members ...view.Member)
 		}},
 		status:   func() (view.Status, error) { return view.Status{Members: members}, nil },
 		provider: func() (assigner.Provider, error) { return provider, nil },
-		checkup:  func() ([]Finding, int) { return []Finding{fine("check haproxy", "")}, 0 },
+		checkup:  func() checkResults { return checkResults{found: []Finding{fine("check haproxy", "")}} },
 	}
+	d.installation = d.findInstallation
+	return d
 }
 
 func (d *doctor) wantArrival(t *testing.T, want ...string) {
@@ -81,8 +83,8 @@ func TestArrivalPorts(t *testing.T) {
 	d.Config.RestartGrace = 0
 	d.wantArrival(t, "ok HAProxy listens at 127.0.0.1:")
 	d.Config.RestartGrace, d.Config.Ports = time.Second, []uint16{closed}
-	d.checkup = func() ([]Finding, int) { return []Finding{problem("check haproxy", "", "gone")}, 0 }
-	d.wantArrival(t, "skipped HAProxy does not answer at all")
+	d.checkup = func() checkResults { return checkResults{found: []Finding{problem("check haproxy", "", "gone")}} }
+	d.wantArrival(t, "skipped HAProxy does not pass its check")
 }
 
 // TestArrivalOfTheMonitor: a monitor-uri on a frontend of its own answers, whatever happens to the site.
@@ -94,13 +96,13 @@ func TestArrivalOfTheMonitor(t *testing.T) {
 		"http-request return status 200": fmt.Sprintf("warning HAProxy serves clients at port %d, but buoy tests port ", site),
 		"disabled":                       "warning HAProxy serves no clients: in ",
 	} {
-		pid, stop := startHAProxy(t, fmt.Sprintf("%s:%d", bind, testutil.FreePort(t).Port()), "listen site", fmt.Sprintf("%s:%d", bind, site), line)
-		d.checkup = func() ([]Finding, int) { return []Finding{fine("check haproxy", "")}, pid }
+		pid, stop := startHAProxy(t, fmt.Sprintf("%s:%d", bind, d.Config.Ports[0]), "listen site", fmt.Sprintf("%s:%d", bind, site), line)
+		d.checkup = func() checkResults { return checkResults{found: []Finding{fine("check haproxy", "")}, process: pid} }
 		d.wantArrival(t, want)
 		stop()
 	}
 	pid, _ := startHAProxy(t, fmt.Sprintf("%s:%d", bind, d.Config.Ports[0]), "http-request return status 200")
-	d.checkup = func() ([]Finding, int) { return []Finding{fine("check haproxy", "")}, pid }
+	d.checkup = func() checkResults { return checkResults{found: []Finding{fine("check haproxy", "")}, process: pid} }
 	d.wantArrival(t)
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/bridge"
+	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/proc"
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -36,21 +36,19 @@ func (d *doctor) bridge(ctx context.Context) []Finding {
 		reason, _ := remedy.Split(err)
 		return []Finding{skipped(check, "it cannot help here: "+reason)}
 	}
-	var found []Finding
-	switch others, err := d.otherBalancers(); {
-	case err != nil:
-		found = append(found, skipped(check, "the other balancers are not known: the daemon does not answer"))
-	case len(others) == 0:
-		found = append(found, skipped(check, "it cannot help here: there is no other balancer"))
-	default:
-		found = d.haproxyLines(ctx, others)
-		if (enabled || runs) && found[0].State != Warning { // else nobody has run `buoy setup --bridge` yet
-			found = append(found, d.relays(ctx, others)...)
-		}
+	others, err := d.otherBalancers()
+	if err != nil {
+		return []Finding{skipped(check, "the other balancers are not known: the daemon does not answer")}
 	}
-	if enabled && !runs {
-		found = append(found, warning(check, "systemctl start buoy-bridge; if it stops again: journalctl -u buoy-bridge",
-			"buoy-bridge.service is enabled, but does not run"))
+	found, inUse := d.bridgeLines()
+	switch {
+	case len(others) == 0 && found[0].State != Warning:
+		return []Finding{skipped(check, "it cannot help here: there is no other balancer")}
+	case inUse && (enabled || runs):
+		found = append(found, d.relays(ctx, others)...)
+	}
+	if inUse && enabled && !runs {
+		found = append(found, d.shared(check, Warning, upkeep.StoppedBridge(d.Config.Node.ID)))
 	}
 	return found
 }
@@ -66,9 +64,8 @@ func (d *doctor) otherBalancers() ([]view.Member, error) {
 // usesBridge reports whether buoy-bridge.service is enabled, and whether a process `buoy bridge` runs that names no other
 // configuration.
 func (d *doctor) usesBridge() (enabled, runs bool) {
-	_, err := os.Lstat(d.root + "/etc/systemd/system/multi-user.target.wants/buoy-bridge.service")
 	processes, _ := filepath.Glob(d.root + "/proc/[1-9]*/cmdline") // the pattern is valid
-	return err == nil, slices.ContainsFunc(processes, func(path string) bool {
+	return upkeep.UnitEnabled(d.root, "buoy-bridge.service"), slices.ContainsFunc(processes, func(path string) bool {
 		args := proc.Process(filepath.Dir(path)).List("cmdline")
 		line := strings.Join(args, " ")
 		another := strings.Contains(line, "--config") && !strings.Contains(line, d.Path)
@@ -98,14 +95,14 @@ func (d *doctor) relay(ctx context.Context, m view.Member, port uint16) Finding 
 	case !m.Eligible: // HAProxy there may be down
 		return skipped(check, fmt.Sprintf("clients cannot be relayed to %s now: %s", m.ID, m.Reason))
 	case errors.Is(err, bridge.ErrNoHeader):
-		return warning(check, fmt.Sprintf("on %s: sudo buoy setup --bridge", m.ID),
+		return warning(check, fmt.Sprintf(`run "sudo buoy setup --bridge" on %s`, m.ID),
 			"HAProxy on %s does not expect the PROXY protocol from this machine at %s", m.ID, at)
 	case errors.Is(err, bridge.ErrNotServed):
 		f := wrong(check, fmt.Errorf("%s at %s: %w", m.ID, at, err), "")
 		f.State = Warning
 		return f
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return warning(check, fmt.Sprintf("on %s: %s", m.ID, bind(at.String())), "HAProxy on %s does not listen at %s", m.ID, at)
+		return warning(check, fmt.Sprintf(`run "sudo buoy setup --bridge" on %s`, m.ID), "HAProxy on %s does not listen at %s", m.ID, at)
 	default:
 		return warning(check, fmt.Sprintf("on %s: allow TCP port %d from this machine", m.ID, port), "%s: %v", m.ID, err)
 	}

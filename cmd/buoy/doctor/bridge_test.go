@@ -28,18 +28,20 @@ func startHAProxy(t *testing.T, frontend ...string) (pid int, stop func()) {
 func bridgeDoctor(t *testing.T, lb2 string, ports ...uint16) (*doctor, *view.Member) {
 	members := []view.Member{
 		{ID: "lb1", Address: "127.0.0.1:7400", Role: "balancer", Eligible: true},
-		{ID: "lb2", Address: lb2 + ":7400", Role: "balancer", Eligible: true},
+		{ID: "lb2", Address: lb2 + ":7400", Role: "balancer", Eligible: true, UsesBridge: true},
 		{ID: "w1", Address: "127.0.0.3:7400", Role: "witness"},
 	}
-	return &doctor{
+	d := &doctor{
 		Node: Node{Path: "/etc/buoy/buoy.yaml", Config: &config.Config{
-			Ports:  ports,
+			Node: config.Node{ID: "lb1"}, Ports: ports,
 			Checks: []config.Check{{HAProxy: &config.HAProxyCheck{Monitor: "http://127.0.0.1/health"}}},
 		}},
 		root:    t.TempDir(),
 		status:  func() (view.Status, error) { return view.Status{Self: "lb1", Members: members}, nil },
-		checkup: func() ([]Finding, int) { return nil, 0 },
-	}, &members[1]
+		checkup: func() checkResults { return checkResults{} },
+	}
+	d.installation = d.findInstallation
+	return d, &members[1]
 }
 
 // write creates a file below d.root.
@@ -91,8 +93,8 @@ func TestBridge(t *testing.T) {
 	lines := d.wantBridge(t, down,
 		"warning HAProxy on lb2 does not expect the PROXY protocol from this machine at "+first,
 		"warning HAProxy on lb2 does not listen at "+second)
-	if want := []string{"bind " + second}; !slices.Equal(lines, want) {
-		t.Fatalf("lines to add: %q\nwant %q", lines, want)
+	if want := []string{"sudo buoy setup --bridge", "sudo buoy setup --bridge"}; !slices.Equal(lines, want) {
+		t.Fatalf("commands: %q\nwant %q", lines, want)
 	}
 	lb2.Eligible, lb2.Reason = false, "lb2 is drained"
 	d.wantBridge(t, down, "skipped clients cannot be relayed to lb2 now: lb2 is drained")
@@ -114,7 +116,7 @@ func TestBridgeInUse(t *testing.T) {
 	d.wantBridge(t, down)
 	d.write(t, "etc/systemd/system/multi-user.target.wants/buoy-bridge.service", "")
 	refused := fmt.Sprintf("warning HAProxy on lb2 does not listen at %s:%d", elsewhere, closed)
-	d.wantBridge(t, down, refused, "warning buoy-bridge.service is enabled, but does not run")
+	d.wantBridge(t, down, refused, "warning the bridge on lb1 is enabled, but does not run")
 	d.write(t, "proc/5/cmdline", "/usr/bin/buoy\x00bridge\x00")
 	d.wantBridge(t, down, refused)
 	d.Config.Ports = nil

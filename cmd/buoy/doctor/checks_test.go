@@ -6,19 +6,20 @@ import (
 	"testing"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// TestHAProxyThatDoesNotStart: the first command names a mistake in haproxy.cfg. One that runs is left alone.
-func TestHAProxyThatDoesNotStart(t *testing.T) {
-	c := config.Check{HAProxy: &config.HAProxyCheck{Socket: filepath.Join(t.TempDir(), "s")}}
-	for cause, want := range map[string]string{
-		"gone":         "haproxy -c -f /etc/haproxy/haproxy.cfg && systemctl start haproxy; grep ",
-		"hung":         "haproxy -c -f /etc/haproxy/haproxy.cfg && systemctl restart haproxy",
-		"stats socket": "grep -r 'stats socket'",
-	} {
-		if got := checkRemedy(c, healthcheck.Result{Cause: cause}, "buoy"); !strings.HasPrefix(got, want) {
-			t.Errorf("%s: %q, want %q", cause, got, want)
+// TestDoctorSaysWhatStatusSays: the doctor begins with the sentence and the remedy of the status, and adds the raw errors.
+func TestDoctorSaysWhatStatusSays(t *testing.T) {
+	d := &doctor{Node: Node{Config: &config.Config{Node: config.Node{ID: "lb1"}}}}
+	c := config.Check{Name: "haproxy", HAProxy: &config.HAProxyCheck{Socket: filepath.Join(t.TempDir(), "s")}}
+	for _, cause := range []string{fsm.CauseHung, fsm.CauseStopping, fsm.CauseNoBackends, fsm.CauseMonitorURL} {
+		status := view.DescribeCheck("lb1", fsm.Check{Name: c.Name, Cause: cause})
+		got := d.describeHAProxy(c, healthcheck.Result{Cause: cause, Output: "raw errors"})
+		if got.Found != status.Fact()+" (raw errors)" || !strings.HasPrefix(got.Remedy, status.Remedy) || got.Repair != status.Repair {
+			t.Errorf("%s: %+v, and the status has %+v", cause, got, status)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -52,6 +53,8 @@ type Finding struct {
 	// Repair is what `buoy setup` on this machine can do, for the floating IP Address if the repair needs one.
 	Repair  view.Repair `json:"repair,omitempty"`
 	Address netip.Addr  `json:"address,omitzero"`
+
+	explainable bool // the finding is about a check of HAProxy, and a change of haproxy.cfg may be its cause
 }
 
 func fine(check, format string, args ...any) Finding {
@@ -77,6 +80,19 @@ func wrong(check string, err error, todo string) Finding {
 	return Finding{Check: check, State: Problem, Found: found, Remedy: cmp.Or(own, todo)}
 }
 
+// shared returns a finding that the status has too, in the same words. The doctor adds the raw errors. Only a repair on this
+// machine is passed on.
+func (d *doctor) shared(check string, state State, f view.Finding) Finding {
+	found := Finding{Check: check, State: state, Found: f.Fact(), Remedy: f.Remedy, Code: f.Code}
+	if f.Details != "" && !strings.Contains(found.Found, f.Details) {
+		found.Found += " (" + f.Details + ")"
+	}
+	if f.Member == d.Config.Node.ID && f.Repair != "" {
+		found.Repair, found.Address = f.Repair, f.Address
+	}
+	return found
+}
+
 // Node is the node to examine.
 type Node struct {
 	Path    string // of the configuration
@@ -84,7 +100,7 @@ type Node struct {
 	User    string // of the daemon, and now of this process
 	Version string // of this release
 
-	Sites map[string]string // from [upkeep.Named], as root
+	AsRoot AsRoot
 }
 
 // doctor examines one node. The functions are called once, and their results are shared by the examinations.
@@ -96,8 +112,10 @@ type doctor struct {
 	status func() (view.Status, error)
 	// provider returns the configured provider, only for reading; nil on a witness.
 	provider func() (assigner.Provider, error)
-	// checkup runs each configured check once, and returns the process ID of the HAProxy that they ask, 0 if unknown.
-	checkup func() (found []Finding, haproxy int)
+	// checkup runs each configured check once.
+	checkup func() checkResults
+	// installation returns this machine as it is now.
+	installation func() installation
 	// drift returns how far this machine's clock is ahead of the cloud's.
 	drift func() (ahead time.Duration, err error)
 }
@@ -109,7 +127,8 @@ func newDoctor(n Node) *doctor {
 	ctx := context.Background()
 	d.status = sync.OnceValues(func() (view.Status, error) { return api.NewLocal(cfg.Socket).Status(ctx) })
 	d.provider = sync.OnceValues(func() (assigner.Provider, error) { return wiring.Provider(cfg, n.Version, hclog.NewNullLogger()) })
-	d.checkup = sync.OnceValues(func() ([]Finding, int) { return checkup(cfg.Checks, n.User) })
+	d.checkup = sync.OnceValue(d.runChecks)
+	d.installation = sync.OnceValue(d.findInstallation)
 	d.drift = sync.OnceValues(func() (time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
 		defer cancel()
@@ -135,6 +154,7 @@ func (d *doctor) examinations() []examination {
 		{"cloud", d.cloud},
 		{"clock", d.clock},
 		{"checks", func(context.Context) []Finding { return d.checks() }},
+		{"haproxy.cfg", d.haproxyConfig},
 		{"arrival", d.arrival},
 		{"outside", d.outside},
 		{"certificate", d.certificate},

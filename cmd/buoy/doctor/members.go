@@ -121,7 +121,7 @@ func (d *doctor) ask(ctx context.Context, peers *api.Peers, address string, notR
 	found := d.differences(name, c.Member, seen)
 	own, _ := d.drift() // 0 if unknown
 	if ahead := time.Until(seen.Time); ahead.Abs() > upkeep.ClockSlack && own.Abs() <= upkeep.ClockSlack {
-		found = append(found, problem(name, "on the machine whose clock is wrong: "+upkeep.SetClock,
+		found = append(found, problem(name, "on the machine whose clock is wrong, "+upkeep.SetClock,
 			"its clock is %v %s ours", ahead.Abs().Round(time.Second), upkeep.Direction(ahead)))
 	}
 	if found == nil {
@@ -141,7 +141,7 @@ func (d *doctor) memberRemedy(err error, address string) string {
 	case is[x509.UnknownAuthorityError](err):
 		return fmt.Sprintf("use one secret and one cluster: on all members; compare: sudo sha256sum %s", d.Config.SecretFile)
 	case is[x509.CertificateInvalidError](err):
-		return "on the machine whose clock is wrong: " + upkeep.SetClock
+		return "on the machine whose clock is wrong, " + upkeep.SetClock
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Sprintf("on %s: systemctl start buoy", at.Addr())
 	}
@@ -233,7 +233,8 @@ func (d *doctor) cluster(s view.Status, err error, all []member) []Finding {
 		if d.reported(p, s, all) {
 			continue
 		}
-		f := problem(check, cmp.Or(p.Remedy, remedyOf(p, s)), "%s", p.Fact())
+		f := d.shared(check, Problem, p)
+		f.Remedy = cmp.Or(p.Remedy, remedyOf(p, s))
 		// While `buoy status` exits with 1, the worst one is a problem in any case.
 		if p.Health == view.HealthWarning && (i > 0 || s.Unsettled() == 0) {
 			f.State = Warning
@@ -262,13 +263,25 @@ func noDaemon(err error) bool {
 // reported reports whether another finding already covers a problem that the daemon reports.
 func (d *doctor) reported(p view.Finding, s view.Status, all []member) bool {
 	if p.Code == view.FailedCheck && p.Member == s.Self {
-		return slices.ContainsFunc(d.checks(), func(f Finding) bool { return f.State != OK })
+		return slices.ContainsFunc(d.checkup().found, func(f Finding) bool { return f.State != OK })
 	}
-	if p.Member == s.Self && slices.Contains([]view.Code{view.Disk, view.Clock, view.Certificate}, p.Code) {
+	if p.Member == s.Self && d.findsToo(p.Code) {
 		return true
 	}
 	return slices.ContainsFunc(all, func(m member) bool {
 		known, _ := s.Member(p.Member)
 		return m.hasProblem() && (p.Code == view.Differs || p.Code == view.Unanswered && known.Address == m.Address)
 	})
+}
+
+// findsToo reports whether the doctor's own examinations cover the daemon's findings about this machine with this code. They are
+// newer than the daemon's. Only the other bridges know whether HAProxy has read the bridge's lines.
+func (d *doctor) findsToo(code view.Code) bool {
+	if code == view.BridgeLines {
+		lines, _ := d.bridgeLines()
+		return slices.ContainsFunc(lines, func(f Finding) bool { return f.Code == code })
+	}
+	return slices.Contains([]view.Code{
+		view.Disk, view.Clock, view.Certificate, view.PortsChanged, view.HAProxyLines, view.BridgeRules, view.BridgeStopped, view.AddressMissing,
+	}, code)
 }

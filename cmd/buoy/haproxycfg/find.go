@@ -44,6 +44,7 @@ type Running struct {
 	content string
 	why     string   // why the operator has to change the file
 	program string   // the executable
+	trusted bool     // this process may run the program: root must not run what another user has named haproxy
 	args    []string // for a test of the file, without -f
 	files   []string // all configuration files, in order
 	env     []string // of the process
@@ -125,7 +126,8 @@ func read(all []proc.Process) (*Running, error) {
 	if _, err := os.ReadFile(string(p) + "/environ"); err != nil && r.hasVariables() {
 		return nil, fmt.Errorf("%s has addresses in variables, which only root may read: %w", r.Path, err)
 	}
-	if !belongs(p, 0) && !belongs(p, os.Geteuid()) { // root must not run what another user has named haproxy
+	r.trusted = belongs(p, 0) || belongs(p, os.Geteuid())
+	if !r.trusted {
 		r.refuse("process %d does not run as root", r.PID)
 	}
 	for _, other := range all[1:] {

@@ -22,6 +22,8 @@ type Plan struct {
 	Why   string // why the operator has to add them; "" if Apply can
 	Rules []Line // for the bridge: corrected lines for rules of the operator, which Apply leaves as they are
 
+	Bridge BridgeState // from ProposeBridge
+
 	file   *file
 	listen []address // where HAProxy does not listen yet
 	usable func(socket string) bool
@@ -40,7 +42,7 @@ func (p Plan) Corrections() string {
 // Line is a new line of haproxy.cfg.
 type Line struct {
 	Section string // such as "frontend www"
-	Text    string // without indentation
+	Text    string // without indentation; "" with Old: that line is removed
 	Old     string // the line that it replaces, in Plan.Added one that buoy has written; "" if it only adds
 
 	after  int // the index of the line above it, or of Old; -1: at the top
@@ -107,7 +109,10 @@ func (p *Plan) text() string {
 		if l.Old != "" {
 			kept--
 		}
-		text.WriteString(strings.Join(lines[next:max(next, kept)], "") + l.indent + l.Text + end)
+		text.WriteString(strings.Join(lines[next:max(next, kept)], ""))
+		if l.Text != "" || l.Old == "" {
+			text.WriteString(l.indent + l.Text + end)
+		}
 		next = l.after + 1
 	}
 	return strings.TrimSuffix(text.String()+strings.Join(lines[next:], ""), end)
@@ -135,10 +140,14 @@ func (p Plan) String() string {
 		default:
 			b.WriteString(name + l.Section + "\n")
 		}
-		if l.Text != "" && l.Text != l.Section {
-			if p.Why == "" && l.after != above {
-				b.WriteString(p.file.context(l))
-			}
+		isNew := l.Text != "" && l.Text != l.Section
+		switch {
+		case l.Old != "" && p.Why != "":
+			b.WriteString(text + "# remove: " + l.Old + "\n")
+		case l.Old != "" || isNew && p.Why == "" && l.after != above:
+			b.WriteString(p.file.context(l))
+		}
+		if isNew {
 			b.WriteString(text + l.Text + "\n")
 		}
 		section, above = l.Section, l.after

@@ -74,7 +74,7 @@ func DefaultCertificate(ctx context.Context, c *config.Config) error {
 		if leaf, _ := served(ctx, at, ""); leaf != nil && time.Now().After(leaf.NotAfter) {
 			return remedy.Add(fmt.Errorf("clients that name no site get the certificate of %s, which expired on %s",
 				oneline.Of(leaf.DNSNames[0]), leaf.NotAfter.UTC().Format(time.DateOnly)),
-				"name a valid one first in the bind line of haproxy.cfg, then: systemctl reload haproxy")
+				`name a valid one first in the bind line of haproxy.cfg, and run "sudo systemctl reload haproxy"`)
 		}
 	}
 	return nil
@@ -213,7 +213,7 @@ func certificate(ctx context.Context, at entrance, site, file string) (end time.
 	switch {
 	case refused && site != "" && file == "":
 		return end, remedy.Add(fmt.Errorf("port %d refuses clients of %s: it has no certificate with this name", at.Port(), site),
-			"add one to haproxy.cfg, then: systemctl reload haproxy")
+			`add one to haproxy.cfg, and run "sudo systemctl reload haproxy"`)
 	case leaf == nil, !fits && file != "":
 		return end, nil
 	case site == "":
@@ -234,7 +234,7 @@ func served(ctx context.Context, at entrance, site string) (leaf *x509.Certifica
 	dialer := tls.Dialer{Config: &tls.Config{
 		InsecureSkipVerify: true, ServerName: hello(site), // only its end matters
 		VerifyConnection: func(state tls.ConnectionState) error {
-			leaf = state.PeerCertificates[0]
+			leaf = new(*state.PeerCertificates[0]) // crypto/tls shares the original between connections.
 			leaf.DNSNames = namesIn(leaf)
 			if at.tcp {
 				return errors.New("enough")
@@ -285,5 +285,5 @@ func judge(leaf *x509.Certificate, site string, port uint16, now time.Time) erro
 	if !now.Before(leaf.NotAfter) {
 		err = fmt.Errorf("the certificate of %s on port %d %w on %s", oneline.Of(site), port, ErrEnded, end)
 	}
-	return remedy.Add(err, "renew it, then reload the load balancer, such as: systemctl reload haproxy")
+	return remedy.Add(err, `renew it, and reload the load balancer, such as with "sudo systemctl reload haproxy"`)
 }

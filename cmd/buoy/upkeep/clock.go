@@ -17,7 +17,7 @@ const (
 	// ClockSlack is the largest error of a clock that is no problem. With NTP it is far smaller.
 	ClockSlack = time.Minute
 	// SetClock is the remedy for a wrong clock.
-	SetClock = "timedatectl set-ntp true"
+	SetClock = `run "sudo timedatectl set-ntp true"`
 )
 
 var (
@@ -75,7 +75,7 @@ func Names(ctx context.Context, apiURL string) error {
 		host = proxy.Hostname()
 	}
 	if _, err := net.DefaultResolver.LookupHost(ctx, host); err != nil { // its text has other numbers each time
-		return remedy.Add(fmt.Errorf("DNS does not resolve %s", host), "compare /etc/resolv.conf with: getent hosts %s", host)
+		return remedy.Add(fmt.Errorf("DNS does not resolve %s", host), `compare /etc/resolv.conf with "getent hosts %s"`, host)
 	}
 	return nil
 }

@@ -15,14 +15,14 @@ const minSpace = 64 << 20
 func Space(dir string) (free uint64, err error) {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(dir, &disk); err != nil {
-		return 0, remedy.Add(fmt.Errorf("%s: %w", dir, err), "see dmesg")
+		return 0, remedy.Add(fmt.Errorf("%s: %w", dir, err), `see "sudo dmesg"`)
 	}
 	free = disk.Bavail * uint64(disk.Bsize)
 	switch {
 	case free < minSpace:
-		err = remedy.Add(fmt.Errorf("%s: only %d MiB are free, and buoy needs %d", dir, free>>20, minSpace>>20), "free space: df -h %s", dir)
+		err = remedy.Add(fmt.Errorf("%s: only %d MiB are free, and buoy needs %d", dir, free>>20, minSpace>>20), `free space, which "df -h %s" shows`, dir)
 	case disk.Files > 0 && disk.Ffree == 0: // some file systems do not count inodes
-		err = remedy.Add(fmt.Errorf("%s: no inode is free", dir), "remove files: df -i %s", dir)
+		err = remedy.Add(fmt.Errorf("%s: no inode is free", dir), `remove files, which "df -i %s" counts`, dir)
 	}
 	return free, err
 }

@@ -1,40 +1,62 @@
-// Package upkeep checks what goes wrong with a machine over time, while its load balancer still passes its health
-// checks: a full disk, a wrong clock, no DNS, a certificate that ends. The doctor asks once, and the daemon every few
-// minutes.
+// Package upkeep checks what goes wrong with a machine over time, while its load balancer may still pass its health checks: a
+// full disk, a wrong clock, no DNS, a certificate that expires, or an installation that no longer fits buoy.yaml and the
+// members. No check needs root. The doctor runs the checks once, and the daemon repeats them.
 package upkeep
 
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // Check is one of these checks. Run returns nil if it finds nothing or cannot find out; its errors have a remedy.
 type Check struct {
 	Code view.Code
-	Run  func(ctx context.Context) error
+	Run  func(ctx context.Context, c *config.Config) error
 }
 
-// Checks returns the checks of the machine that c configures.
+// Interval is the time between two runs of a Check in the daemon.
+const Interval = 5 * time.Minute
+
+// Checks returns the checks for what changes slowly. Which checks there are depends only on the provider of c.
 func Checks(c *config.Config) []Check {
 	checks := []Check{
-		{view.Disk, func(context.Context) error {
-			_, err := Space(c.Node.DataDir)
-			return err
-		}},
-		{view.Certificate, func(ctx context.Context) error { return Certificates(ctx, c, nil) }},
+		{view.Disk, checkDisk},
+		{view.Certificate, func(ctx context.Context, c *config.Config) error { return Certificates(ctx, c, nil) }},
 	}
 	if c.Provider.Cloud != nil {
-		checks = append(checks, Check{view.Names, func(ctx context.Context) error { return Names(ctx, c.Provider.Cloud.APIURL) }},
-			Check{view.Clock, func(ctx context.Context) error {
-				_, err := Drift(ctx, c.Provider)
-				if !errors.Is(err, ErrWrongClock) {
-					return nil
-				}
-				return err
-			}})
+		checks = append(checks, Check{view.Names, checkNames}, Check{view.Clock, checkClock})
 	}
 	return checks
+}
+
+// Findings runs the check for the machine that c configures.
+func (check Check) Findings(ctx context.Context, c *config.Config) []view.Finding {
+	err := check.Run(ctx, c)
+	if err == nil {
+		return nil
+	}
+	fact, todo := remedy.Split(err)
+	return []view.Finding{view.Warning(check.Code, c.Node.ID+": "+fact, todo).About(c.Node.ID)}
+}
+
+func checkDisk(_ context.Context, c *config.Config) error {
+	_, err := Space(c.Node.DataDir)
+	return err
+}
+
+func checkNames(ctx context.Context, c *config.Config) error {
+	return Names(ctx, c.Provider.Cloud.APIURL)
+}
+
+func checkClock(ctx context.Context, c *config.Config) error {
+	_, err := Drift(ctx, c.Provider)
+	if !errors.Is(err, ErrWrongClock) {
+		return nil // An API that does not answer is reported where it matters.
+	}
+	return err
 }

@@ -28,7 +28,7 @@ func wantError(t *testing.T, err error, fact, todo string) {
 
 func TestSpace(t *testing.T) {
 	_, err := Space("/proc") // has none
-	wantError(t, err, "/proc: only 0 MiB are free, and buoy needs 64", "free space: df -h /proc")
+	wantError(t, err, "/proc: only 0 MiB are free, and buoy needs 64", `free space, which "df -h /proc" shows`)
 }
 
 func TestClock(t *testing.T) {
@@ -43,13 +43,13 @@ func TestClock(t *testing.T) {
 	if clock.Code != view.Clock {
 		t.Fatal(clock.Code)
 	}
-	if err := clock.Run(t.Context()); err != nil {
+	if err := clock.Run(t.Context(), c); err != nil {
 		t.Errorf("a clock that is right: %v", err)
 	}
 	off = -24 * time.Hour
-	wantError(t, clock.Run(t.Context()), "the clock is 24h0m0s ahead of the API's", "timedatectl set-ntp true")
+	wantError(t, clock.Run(t.Context(), c), "the clock is 24h0m0s ahead of the API's", `run "sudo timedatectl set-ntp true"`)
 	api.Close()
-	if err := clock.Run(t.Context()); err != nil {
+	if err := clock.Run(t.Context(), c); err != nil {
 		t.Errorf("without an answer: %v", err)
 	}
 }
@@ -59,7 +59,7 @@ func TestNames(t *testing.T) {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("no DNS in this test")
 	}}
-	wantError(t, Names(t.Context(), "https://api.example.com/"), "DNS does not resolve api.example.com", "compare /etc/resolv.conf with: getent hosts api.example.com")
+	wantError(t, Names(t.Context(), "https://api.example.com/"), "DNS does not resolve api.example.com", `compare /etc/resolv.conf with "getent hosts api.example.com"`)
 	if err := Names(t.Context(), "https://127.0.0.1/"); err != nil {
 		t.Errorf("an address: %v", err)
 	}

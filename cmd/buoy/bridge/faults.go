@@ -1,0 +1,55 @@
+package bridge
+
+import (
+	"errors"
+	"net/netip"
+	"syscall"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/remedy"
+)
+
+// faultDelay is how long a port must have failed its tests before the daemon is told. A restart of HAProxy takes less.
+const faultDelay = 10 * time.Second
+
+// faults returns the first port of each healthy peer to which clients have not been relayable for faultDelay.
+func (t *targets) faults(now time.Time) (found []fsm.RelayFault) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, peer := range t.peers {
+		if !peer.healthy || peer.unserved { // The status says already what is wrong there.
+			continue
+		}
+		for _, port := range t.ports {
+			address := netip.AddrPortFrom(peer.address, port)
+			if p := t.proofs[address]; p.isFault(now) {
+				text, _ := remedy.Split(p.err)
+				found = append(found, fsm.RelayFault{Member: peer.name, At: address, Kind: classifyFault(p.err), Error: text})
+				break
+			}
+		}
+	}
+	return found
+}
+
+// isFault reports whether the port has failed for long enough. A port that has never answered a request may speak a protocol
+// that the bridge cannot relay, and nobody can repair that.
+func (p proof) isFault(now time.Time) bool {
+	if p.failingSince.IsZero() || now.Sub(p.failingSince) < faultDelay {
+		return false
+	}
+	return p.hasWorked || classifyFault(p.err) != fsm.RelayNotServed
+}
+
+func classifyFault(err error) fsm.RelayFaultKind {
+	switch {
+	case errors.Is(err, ErrNoHeader):
+		return fsm.RelayNoHeader
+	case errors.Is(err, ErrNotServed), errors.Is(err, errSpeaksFirst):
+		return fsm.RelayNotServed
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fsm.RelayRefused
+	}
+	return fsm.RelayNoAnswer
+}

@@ -1,0 +1,42 @@
+package bridge
+
+import (
+	"net/netip"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// TestFaults: the daemon learns of a port that has failed for a while, unless the bridge could never have used it.
+func TestFaults(t *testing.T) {
+	at := netip.MustParseAddrPort("10.114.0.3:80")
+	for name, test := range map[string]struct {
+		results []error
+		want    fsm.RelayFaultKind
+	}{
+		"it works":              {[]error{nil}, ""},
+		"it works again":        {[]error{ErrNoHeader, nil}, ""},
+		"a copied file":         {[]error{nil, ErrNoHeader}, fsm.RelayNoHeader},
+		"no bind line":          {[]error{syscall.ECONNREFUSED}, fsm.RelayRefused},
+		"a firewall":            {[]error{syscall.EHOSTUNREACH}, fsm.RelayNoAnswer},
+		"a new rule rejects":    {[]error{nil, ErrNotServed}, fsm.RelayNotServed},
+		"a port for a database": {[]error{ErrNotServed}, ""},
+	} {
+		all := newTargets([]uint16{at.Port()}, prover{}, hclog.NewNullLogger())
+		all.set([]peer{{name: "lb2", address: at.Addr(), healthy: true}})
+		began := time.Now()
+		for _, err := range test.results {
+			all.record(at, dialect{}, err)
+		}
+		if early := all.faults(began); len(early) > 0 {
+			t.Errorf("%s: at once: %+v", name, early)
+		}
+		if got := append(all.faults(time.Now().Add(faultDelay)), fsm.RelayFault{})[0]; got.Kind != test.want {
+			t.Errorf("%s: %+v, want %q", name, got, test.want)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
+	"github.com/buoy-lb/buoy/healthcheck"
+)
+
+// AsRoot is what the doctor finds out before it becomes the daemon's user, because only root can.
+type AsRoot struct {
+	// Sites are the names in HAProxy's certificates, from [upkeep.Named].
+	Sites map[string]string
+	// HAProxy is the one that the checks ask, with a file that the daemon's user may be unable to read; nil if none was found.
+	HAProxy *haproxycfg.Running
+	// Validated says that HAProxy has tested its files. Invalid is why it would not start with them.
+	Validated bool
+	Invalid   error
+}
+
+// ExamineAsRoot returns what only root can find out about the node that cfg configures.
+func ExamineAsRoot(ctx context.Context, cfg *config.Config) AsRoot {
+	found := AsRoot{Sites: upkeep.Named(ctx, cfg, true)}
+	ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
+	defer cancel()
+	found.HAProxy = findHAProxy(ctx, cfg)
+	if found.HAProxy == nil || os.Geteuid() != 0 { // Another user cannot read the keys, so HAProxy would refuse a valid file.
+		return found
+	}
+	err := found.HAProxy.Validate(ctx)
+	if ctx.Err() == nil && !errors.Is(err, haproxycfg.ErrNotRoots) {
+		found.Validated, found.Invalid = true, err
+	}
+	return found
+}
+
+// findHAProxy returns the HAProxy whose stats socket a check names; nil if none answers there.
+func findHAProxy(ctx context.Context, cfg *config.Config) *haproxycfg.Running {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, c := range cfg.Checks {
+		if c.HAProxy == nil {
+			continue
+		}
+		pid, _ := healthcheck.PID(ctx, c.HAProxy.Socket)
+		if haproxy, err := haproxycfg.Of(pid); err == nil {
+			return haproxy
+		}
+	}
+	return nil
+}

@@ -1,0 +1,55 @@
+package haproxycfg
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+)
+
+// Size returns the length of HAProxy's configuration in bytes.
+func (r *Running) Size() int { return len(r.content) }
+
+// HasSocket reports whether the file names this Unix stats socket.
+func (r *Running) HasSocket(path string) bool {
+	inRun := func(path string) string { return strings.TrimPrefix(path, "/var") } // /var/run is a link to /run.
+	return slices.ContainsFunc(r.Sockets(), func(named string) bool { return inRun(named) == inRun(path) })
+}
+
+// Mentions reports whether a line of the file, outside of comments, has this word.
+func (r *Running) Mentions(text string) bool {
+	for raw := range strings.Lines(r.content) {
+		if !strings.Contains(raw, text) {
+			continue
+		}
+		if words, _ := split(raw); slices.ContainsFunc(words, func(w word) bool { return w.text == text }) {
+			return true
+		}
+	}
+	return false
+}
+
+// ComparePorts returns the ports at which HAProxy serves clients now, and those of the expected ports for which the file has no
+// bind line. No port counts as unbound if a bind line hides its port, as in a variable.
+func (r *Running) ComparePorts(h Host, expected []uint16) (served, unbound []uint16) {
+	f := parse(r.content, r.env)
+	unbound = slices.Clone(expected)
+	for _, s := range f.sections {
+		for _, b := range s.binds {
+			unbound = slices.DeleteFunc(unbound, func(port uint16) bool { return b.first == 0 || b.first <= int(port) && int(port) <= b.last })
+		}
+	}
+	open := slices.DeleteFunc(f.sites(h), func(b bind) bool { return b.local().Addr().IsValid() && !bound(b.local()) })
+	return ports(open), unbound
+}
+
+// ErrNotRoots means that the HAProxy belongs to another user, whose program root must not run.
+var ErrNotRoots = errors.New("HAProxy runs as another user")
+
+// Validate returns HAProxy's reason if it would not start with its files as they are now. It runs the program of the process.
+func (r *Running) Validate(ctx context.Context) error {
+	if !r.trusted {
+		return ErrNotRoots
+	}
+	return r.test(ctx, r.Path)
+}

@@ -1,0 +1,207 @@
+//go:build full
+
+package systemd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// noticedIn is how soon the status must show a fault, and its end.
+const noticedIn = time.Minute
+
+// The tests of this file cause a fault, wait for the finding, and type the command of buoy's own remedy.
+
+// TestFindingsOfTheBridge changes what the bridge needs.
+func TestFindingsOfTheBridge(t *testing.T) {
+	s, _ := onDigitalOcean(t, 100*time.Millisecond)
+	s.setUp()
+	lb1, lb2, lb3 := s.machines[0], s.machines[1], s.machines[2]
+	if out := lb1.run("buoy doctor"); strings.Contains(out, "warning") {
+		t.Errorf("after the quick start:\n%s", out)
+	}
+	s.takesAdvice()
+	s.isGreen()
+	for _, m := range s.machines {
+		m.until("its bridge is ready", "journalctl --no-pager --unit buoy", "the bridge is ready")
+	}
+	file := lb1.run("cat /etc/haproxy/haproxy.cfg")
+	if other := lb2.run("cat /etc/haproxy/haproxy.cfg"); other != file {
+		t.Errorf("the file cannot be copied from lb1:\n%s\nlb2 has:\n%s", file, other)
+	}
+
+	// A tool writes the file without the lines, and no daemon has seen them since its start.
+	each(s.machines, "sed -i /expect-proxy/d /etc/haproxy/haproxy.cfg; systemctl reload haproxy")
+	for _, m := range s.machines {
+		m.run("systemctl restart buoy buoy-bridge")
+		m.until("it is back", "buoy status", "3 of 3 answer")
+	}
+	for _, m := range s.machines {
+		m.follows(lb1.finds(view.HealthWarning, view.BridgeLines, m))
+	}
+	s.isGreen()
+
+	lb2.run("systemctl stop buoy-bridge")
+	lb2.follows(lb1.finds(view.HealthWarning, view.BridgeStopped, lb2))
+	s.isGreen()
+
+	lb3.run("buoy leave")
+	s.machines = s.machines[:2]
+	for _, m := range s.machines {
+		f := lb1.finds(view.HealthWarning, view.BridgeLines, m)
+		if !strings.Contains(f.Text, "still accepts the PROXY protocol from "+lb3.address) {
+			t.Errorf("after lb3 has left: %s", f.Text)
+		}
+		m.follows(f)
+	}
+	lb3.run("buoy setup --yes --join " + lb1.address)
+	for _, m := range s.machines {
+		m.follows(lb1.finds(view.HealthWarning, view.BridgeLines, m))
+	}
+	s.machines = append(s.machines, lb3)
+	s.isGreen()
+
+	lb1.run("systemctl stop haproxy")
+	lb1.until("the bridge relays", "buoy history --json", `"bridge": 5`)
+}
+
+// TestFindingsOfHAProxy changes HAProxy, and the floating IP on the machine.
+func TestFindingsOfHAProxy(t *testing.T) {
+	s := onHetzner(t, 100*time.Millisecond)
+	s.setUp()
+	lb1, lb2, lb3 := s.machines[0], s.machines[1], s.machines[2]
+
+	lb2.run("systemctl stop haproxy")
+	f := lb1.finds(view.HealthWarning, view.FailedCheck, lb2)
+	if f.Fact() != "HAProxy is not running on lb2" {
+		t.Errorf("a stopped HAProxy: %s", f.Text)
+	}
+	lb2.follows(f)
+	s.isGreen()
+
+	lb2.run("pkill -STOP haproxy")
+	lb3.run("systemctl stop haproxy; ip address del " + floatingIP.String() + "/32 dev lo")
+	lb3.run("buoy setup --yes")
+	lb2.follows(lb1.finds(view.HealthWarning, view.FailedCheck, lb2))
+	s.isGreen()
+
+	lb2.ip("address del " + floatingIP.String() + "/32 dev lo")
+	lb3.run("sed -i /monitor-uri/d /etc/haproxy/haproxy.cfg; systemctl reload haproxy") // The site answers 200 to any path.
+	lb2.follows(lb1.finds(view.HealthWarning, view.AddressMissing, lb2))
+	lb3.follows(lb1.finds(view.HealthWarning, view.HAProxyLines, lb3))
+	s.isGreen()
+
+	lb2.run("mv /etc/haproxy/errors/503.http .")
+	if out := lb2.try("buoy doctor; buoy setup --yes"); strings.Count(out, "would not start again") != 2 || strings.Contains(out, "nothing is missing") {
+		t.Errorf("a file of HAProxy is gone:\n%s", out)
+	}
+	lb2.run("mv 503.http /etc/haproxy/errors/")
+
+	each(s.machines, "sed -i 's/bind :80$/bind :8000/' /etc/haproxy/haproxy.cfg; systemctl reload haproxy")
+	lb1.finds(view.HealthDegraded, view.PortsChanged, lb3)
+	lb1.until("the red line names the new port", "buoy status --check | tr -s '\n ' ' '", "DEGRADED: HAProxy on lb1 now serves clients at port 8000")
+	for _, m := range s.machines {
+		m.run("buoy setup --yes")
+	}
+	s.isGreen()
+	lb1.isSetUp()
+}
+
+// TestFindingsOfTheNetwork stops daemons, and switches firewalls on.
+func TestFindingsOfTheNetwork(t *testing.T) {
+	s := onLayer2(t)
+	s.setUp()
+	lb1, lb2, lb3 := s.machines[0], s.machines[1], s.machines[2]
+
+	each(s.machines[1:], "systemctl kill --signal KILL buoy; systemctl stop buoy")
+	f := lb1.finds(view.HealthDegraded, view.NoLeader, nil)
+	if !strings.Contains(f.Text, "no machine has the address") || strings.Contains(lb1.run("ip address"), "10.114.0.100") {
+		t.Errorf("without a majority: %s", f.Text)
+	}
+	lb2.follows(f)
+	lb3.follows(lb1.finds(view.HealthWarning, view.Unanswered, lb3))
+	s.isGreen()
+
+	// Connections that are open pass the firewall, so the daemon is restarted.
+	const enableFirewall = "ufw allow 80/tcp; ufw --force enable; systemctl restart buoy"
+	lb2.run(enableFirewall)
+	lb2.until("it names its own port", "buoy status --check | tr -s '\n ' ' '", "the others cannot reach this machine on port 7400")
+	lb2.until("so does the doctor", "buoy doctor | tr -s '\n ' ' '", "the others cannot reach this machine on port 7400")
+	lb2.follows(lb2.awaitStatus("a finding", func(v view.Status) bool { return len(v.Problems) > 0 }).Problems[0])
+	s.isGreen()
+
+	each(s.machines, "ufw --force reset; "+enableFirewall)
+	lb1.finds(view.HealthDegraded, view.NoLeader, nil)
+	for _, m := range s.machines {
+		v := m.awaitStatus("the command for its firewall", func(v view.Status) bool { return firewallFinding(v).Command != "" })
+		m.follows(firewallFinding(v))
+	}
+	s.isGreen()
+	s.served("lb1", "lb2", "lb3")
+}
+
+// firewallFinding returns the finding whose remedy opens a port; the zero Finding if there is none.
+func firewallFinding(v view.Status) view.Finding {
+	for _, f := range v.Problems {
+		if strings.Contains(f.Command, "ufw") {
+			return f
+		}
+	}
+	return view.Finding{}
+}
+
+// awaitStatus returns the status on m as soon as it is as wanted.
+func (m *machine) awaitStatus(what string, wanted func(view.Status) bool) (v view.Status) {
+	m.t.Helper()
+	ctx, cancel := context.WithTimeout(m.t.Context(), noticedIn)
+	defer cancel()
+	m.must(sandbox.Poll(ctx, m.name+": "+what, func(context.Context) error {
+		v = view.Status{}
+		out := m.try("sleep 0.5; buoy status --json 2>/dev/null")
+		if json.Unmarshal([]byte(out), &v) != nil || !wanted(v) {
+			return fmt.Errorf("%s", m.try("buoy status"))
+		}
+		return nil
+	}))
+	return v
+}
+
+// finds waits until the status on m has this colour, and a finding with this code about a machine, or about none if that is nil.
+func (m *machine) finds(health view.Health, code view.Code, about *machine) (found view.Finding) {
+	m.t.Helper()
+	m.awaitStatus(fmt.Sprint(health, " ", code), func(v view.Status) bool {
+		for _, f := range v.Problems {
+			if f.Code == code && (about == nil || f.Member == about.name) {
+				found = f
+				return v.Health == health
+			}
+		}
+		return false
+	})
+	m.t.Logf("%s: %s", found.Health, found.Text)
+	return found
+}
+
+// follows types the command of a finding's remedy on m, and answers yes to its questions.
+func (m *machine) follows(f view.Finding) {
+	m.t.Helper()
+	if f.Command == "" || !strings.Contains(f.Text, `"`+f.Command+`"`) {
+		m.t.Fatalf("no command in: %s", f.Text)
+	}
+	m.types(f.Command, yes)
+}
+
+// isGreen waits until no machine has a finding.
+func (s *scene) isGreen() {
+	s.t.Helper()
+	for _, m := range s.machines {
+		m.awaitStatus("no finding", func(v view.Status) bool { return v.Health == view.HealthOK })
+	}
+}
