@@ -10,6 +10,8 @@ import (
 
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -106,7 +108,7 @@ type selfReport struct {
 	mu     sync.Mutex
 	member fsm.Member
 	report fsm.Report
-	faults [causes]string
+	faults [causes]writeFault
 	local  bool // the holder of an address must be able to write
 }
 
@@ -177,11 +179,25 @@ const (
 
 // setFault sets the fault of one cause, "" for none, and reports whether the reported fault changed.
 func (s *selfReport) setFault(c cause, fault string) bool {
+	return s.storeFault(c, writeFault{text: fault})
+}
+
+// setClaimFault is setFault for an error of the provider, which may have a remedy.
+func (s *selfReport) setClaimFault(err error) bool {
+	_, todo := remedy.Split(err)
+	return s.storeFault(causeClaim, writeFault{oneline.Of(err.Error()), oneline.Of(todo)})
+}
+
+// writeFault is why this node cannot write to the cloud, and the part of that text that says what to do.
+type writeFault struct{ text, remedy string }
+
+func (s *selfReport) storeFault(c cause, fault writeFault) bool {
 	_, changed := s.change(func(r *fsm.Report) {
 		s.faults[c] = fault
-		r.ClaimFault = cmp.Or(s.faults[:]...)
+		first := cmp.Or(s.faults[:]...)
+		r.ClaimFault, r.ClaimRemedy = first.text, first.remedy
 		// A node that only cannot write may have an address if others can write for it.
-		r.CanHold = !s.local && s.faults[causeDisk] == ""
+		r.CanHold = !s.local && s.faults[causeDisk].text == ""
 	})
 	return changed
 }
@@ -190,7 +206,7 @@ func (s *selfReport) setFault(c cause, fault string) bool {
 func (s *selfReport) fault(c cause) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.faults[c]
+	return s.faults[c].text
 }
 
 // canWrite reports whether this node can write to the cloud, as far as it knows.
