@@ -22,6 +22,28 @@ func (e *NotLeaderError) Error() string {
 // what to do instead.
 type RefusedError struct {
 	Message string
+	// Kind is set if a caller may have a remedy of its own. Older builds never set it.
+	Kind RefusalKind
+	// Fact is the part of Message that says why, and Member the host:port of the node that it is about. Only a refusal
+	// with a Kind has them.
+	Fact, Member string
+}
+
+// RefusalKind tells programs why a request is refused, because messages may change.
+type RefusalKind string
+
+// The kinds of refusals.
+const (
+	RefusedOtherCluster  RefusalKind = "other_cluster"  // init: Member has a floating IP, and is in a cluster
+	RefusedAddressTaken  RefusalKind = "address_taken"  // init: another machine on the own network has a floating IP
+	RefusedAddressMoving RefusalKind = "address_moving" // init: the cloud is moving a floating IP
+	RefusedNameTaken     RefusalKind = "name_taken"     // join: Member has the name of the node
+	RefusedUnreachable   RefusalKind = "unreachable"    // join: the leader cannot reach the node at Member
+)
+
+// Refuse returns a RefusedError of a kind, whose Message is the fact and then the advice, which begins with its punctuation.
+func Refuse(kind RefusalKind, member, fact, advice string) error {
+	return &RefusedError{Message: fact + advice, Kind: kind, Fact: fact, Member: member}
 }
 
 // Error returns Message.

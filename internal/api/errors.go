@@ -20,6 +20,10 @@ type problem struct {
 	LeaderID      string `json:"leader_id,omitempty"`
 	LeaderName    string `json:"leader_name,omitempty"`
 	LeaderAddress string `json:"leader_address,omitempty"`
+	// These are the fields of a fsm.RefusedError.
+	Kind   fsm.RefusalKind `json:"kind,omitempty"`
+	Fact   string          `json:"fact,omitempty"`
+	Member string          `json:"member,omitempty"`
 }
 
 // toProblem encodes err.
@@ -33,6 +37,7 @@ func toProblem(err error) problem {
 		p.LeaderID, p.LeaderName, p.LeaderAddress = notLeader.ID, notLeader.Name, notLeader.Address
 	case errors.As(err, &refused):
 		p.Code, p.Error = http.StatusConflict, refused.Message
+		p.Kind, p.Fact, p.Member = refused.Kind, refused.Fact, refused.Member
 	case errors.Is(err, context.DeadlineExceeded):
 		p.Code = http.StatusGatewayTimeout
 	}
@@ -45,7 +50,7 @@ func (p problem) toError() error {
 	case http.StatusMisdirectedRequest:
 		return &fsm.NotLeaderError{ID: p.LeaderID, Name: p.LeaderName, Address: p.LeaderAddress}
 	case http.StatusConflict:
-		return &fsm.RefusedError{Message: p.Error}
+		return &fsm.RefusedError{Message: p.Error, Kind: p.Kind, Fact: p.Fact, Member: p.Member}
 	case http.StatusGatewayTimeout:
 		return &causedError{p.Error, context.DeadlineExceeded}
 	default:

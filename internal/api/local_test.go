@@ -107,7 +107,7 @@ func TestLocalJoinReportsProgress(t *testing.T) {
 		progress("asking " + address)
 		progress("catching up")
 		if address == "10.0.0.9:7400" {
-			return fmt.Errorf("join: %w", fsm.Refusef("the name lb4 is taken"))
+			return fmt.Errorf("join: %w", fsm.Refuse(fsm.RefusedNameTaken, "10.0.0.4:7400", "the name lb4 is taken", "; choose another"))
 		}
 		return nil
 	}}
@@ -121,8 +121,9 @@ func TestLocalJoinReportsProgress(t *testing.T) {
 		t.Errorf("messages %q, want %q", messages, want)
 	}
 	var refused *fsm.RefusedError
-	if err := local.Join(t.Context(), "10.0.0.9:7400", false, record); !errors.As(err, &refused) {
-		t.Errorf("got %v, want a refusal", err)
+	want := fsm.RefusedError{Message: "the name lb4 is taken; choose another", Kind: fsm.RefusedNameTaken, Fact: "the name lb4 is taken", Member: "10.0.0.4:7400"}
+	if err := local.Join(t.Context(), "10.0.0.9:7400", false, record); !errors.As(err, &refused) || *refused != want {
+		t.Errorf("got %#v, want the refusal %#v", err, want)
 	}
 }
 
