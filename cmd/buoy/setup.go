@@ -24,10 +24,10 @@ question. At the end it prints a code, with which the next machine joins.
 It creates no second cluster: if the machine that has the address is in one, setup stops and
 prints the command to join it. --take-over creates the cluster anyway, and takes the address.
 
-You can run it again at any time: it only does what is missing. On a member it examines the
-machine as buoy doctor does, offers each repair that it can make, and shows what remains. It
-fails if a repair is still needed at the end. Without a terminal, flags and files replace the
-answers.
+You can run it again at any time: it only does what is missing, and a join that was interrupted
+goes on without a new code. On a member it examines the machine as buoy doctor does, offers each
+repair that it can make, and shows what remains. It fails if a repair is still needed at the end.
+Without a terminal, flags and files replace the answers.
 
 With --bridge it adds the lines to haproxy.cfg that let the other balancers relay clients to this
 one, and enables the bridge. Run it on each balancer, and again after you add or remove one.`,
@@ -75,6 +75,7 @@ one, and enables the bridge. Run it on each balancer, and again after you add or
 	})
 	f.BoolVar(&o.Witness, "witness", false, "this machine only votes, and never has the address")
 	f.BoolVar(&o.TakeOver, "take-over", false, "create a cluster even if another machine has the address, and take it")
+	f.BoolVar(&o.Layer2, "layer2", false, "share an address of this network, even in an unknown cloud")
 	f.BoolVar(&o.Replace, "replace", false, "replace the member that has this machine's name")
 	f.StringVar(&o.TokenFile, "token-file", "", "read the API token from this `file`; - is standard input")
 	f.StringVar(&o.CodeFile, "code-file", "", "read the code of buoy invite from this `file`; - is standard input")

@@ -59,7 +59,7 @@ func (s *scene) joinsAgain() {
 	// Somebody has typed a free address on lb3 instead of the code.
 	lb3.run("buoy leave; apt purge --yes buoy; apt install ./buoy_*.deb; buoy setup --yes --ip 10.114.0.101")
 	said := lb3.try(join + " --yes 2>&1")
-	_, leave, ok := strings.Cut(said, "first leave this one: ")
+	_, leave, ok := strings.Cut(said, "first leave this one:\n")
 	if !ok {
 		s.t.Fatalf("lb3 does not say that it is in another cluster:\n%s", said)
 	}

@@ -112,10 +112,9 @@ func (s *Setup) findCluster(ctx context.Context, ip netip.Addr, holder assigner.
 		if !config.IsPrivate(at) || at == ip {
 			continue
 		}
-		name, cluster, err := peernet.Identify(ctx, netip.AddrPortFrom(at, config.DefaultPort).String())
-		if err == nil {
-			return remedy.Add(fmt.Errorf("%s is at %s, which is in cluster %s", ip, name, cluster),
-				"join it: sudo buoy setup --join %s; or move the address here: sudo buoy setup --take-over", at)
+		member := netip.AddrPortFrom(at, config.DefaultPort).String()
+		if name, cluster, err := peernet.Identify(ctx, member); err == nil {
+			return adviseJoin(fmt.Errorf("%s is at %s, which is in cluster %s", ip, name, cluster), member)
 		}
 	}
 	return nil

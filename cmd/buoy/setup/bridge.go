@@ -22,7 +22,7 @@ func (s *Setup) Bridge(ctx context.Context) error {
 		return err
 	}
 	if !m.isMember() {
-		return remedy.Add(errors.New("this machine is not in a cluster yet"), "first: sudo buoy setup")
+		return remedy.Add(errors.New("this machine is not in a cluster yet"), `first run "sudo buoy setup"`)
 	}
 	if err := bridge.Check(m.config); err != nil {
 		return fmt.Errorf("no bridge here: %w", err)

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
-	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -26,11 +25,17 @@ func (s *Setup) carryOut(ctx context.Context, m *facts, p *plan) error {
 	if err := s.changeHAProxy(ctx, m, p); err != nil {
 		return err
 	}
+	if err := s.storeJoin(p); err != nil {
+		return err
+	}
+	if err := s.discardOldCluster(ctx, p); err != nil {
+		return err
+	}
 	if err := s.writeFiles(p); err != nil {
 		return err
 	}
 	if p.config != "" {
-		s.say("  written to /etc/buoy: %s", fileNames(p))
+		s.say("  written to %s: %s", filepath.Dir(s.Config), fileNames(p))
 	}
 	if err := s.startUnits(ctx, p); err != nil {
 		return err
@@ -40,6 +45,24 @@ func (s *Setup) carryOut(ctx context.Context, m *facts, p *plan) error {
 		return err
 	}
 	return s.becomeMember(ctx, m, p)
+}
+
+// discardOldCluster stops the daemon and removes the files that the plan replaces with those of another cluster. After an
+// interruption, the next run must not find the old configuration beside the new secret.
+func (s *Setup) discardOldCluster(ctx context.Context, p *plan) error {
+	if !p.anew {
+		return nil
+	}
+	if err := s.Machine.systemctl(ctx, "stop", "buoy.service"); err != nil {
+		return err
+	}
+	err := os.Remove(s.Config)
+	for _, f := range p.files {
+		if exists(f.Path) {
+			err = errors.Join(err, os.Remove(f.Path))
+		}
+	}
+	return err
 }
 
 // changeHAProxy adds the lines to haproxy.cfg.
@@ -72,7 +95,7 @@ func (s *Setup) becomeMember(ctx context.Context, m *facts, p *plan) error {
 			break
 		}
 		if !s.TakeOver {
-			s.say("buoy runs, and joins the cluster as soon as it can. See what it waits for: buoy status")
+			s.say("buoy runs, and joins the cluster as soon as it can. See what it waits for:\n    buoy status")
 			return ctx.Err()
 		}
 		err = s.begin(ctx, m, p)
@@ -103,11 +126,6 @@ func hasPlace(v view.Status) bool {
 	return ok && v.Raft.Leader != "" && !self.CatchingUp
 }
 
-// inSetup puts setup's commands in place of those that a refusal of the daemon names.
-var inSetup = strings.NewReplacer(
-	"copy the secret and the name of the cluster from there, and run", "run",
-	`"buoy init --take-over"`, `"sudo buoy setup --take-over"`, `"buoy join `, `"sudo buoy setup --join `, fmt.Sprintf(`:%d"`, config.DefaultPort), `"`)
-
 // begin makes a new cluster, and waits until the address is here.
 func (s *Setup) begin(ctx context.Context, m *facts, p *plan) error {
 	found := s.notice("looking for another cluster that has the address")
@@ -117,7 +135,7 @@ func (s *Setup) begin(ctx context.Context, m *facts, p *plan) error {
 		s.say("  %s", note)
 	}
 	if err != nil {
-		return errors.New(inSetup.Replace(err.Error()))
+		return explainInit(err)
 	}
 	if err := s.awaitAddresses(ctx, m); err != nil {
 		return fmt.Errorf("the cluster is formed, but %w", err)
@@ -134,7 +152,10 @@ func (s *Setup) joinCluster(ctx context.Context, m *facts, p *plan) error {
 	defer s.notice("waiting until %s has the cluster's log, and can vote", m.name)()
 	err := s.Client().Join(ctx, s.Join, p.replace, func(string) {})
 	if err != nil {
-		return fmt.Errorf("%w. The files are in place: try again, without a code", err)
+		return explainJoin(err)
+	}
+	if err := s.forgetJoin(); err != nil {
+		return err
 	}
 	status, err := s.Client().Status(ctx)
 	if err == nil {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/clouds"
-	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/internal/network"
@@ -24,6 +23,7 @@ import (
 type facts struct {
 	cloud   clouds.Cloud // the zero one: none
 	place   assigner.Place
+	inCloud bool // a metadata service answers, even if buoy does not know its cloud
 	name    string
 	private netip.Addr
 	haproxy *haproxycfg.Running // nil on a witness
@@ -50,8 +50,11 @@ func (s *Setup) look(ctx context.Context) (*facts, error) {
 		m.name, m.private, m.cloud = m.config.Node.ID, m.config.Node.Advertise.Addr(), clouds.Of(m.config.Provider.Kind)
 		return m, s.findHAProxy(m)
 	}
+	if m.isMember() {
+		return nil, s.explainLostConfig(*m.status)
+	}
 	found := s.notice("looking for the metadata service of a cloud")
-	m.cloud, m.place = s.Machine.findCloud(ctx)
+	m.cloud, m.place, m.inCloud = s.Machine.findCloud(ctx)
 	found()
 	if m.name, err = s.findName(ctx, m); err != nil {
 		return nil, err
@@ -60,7 +63,7 @@ func (s *Setup) look(ctx context.Context) (*facts, error) {
 		return nil, err
 	}
 	if m.status == nil {
-		if err := peernet.CheckListen(ctx, netip.AddrPortFrom(m.private, config.DefaultPort).String()); err != nil {
+		if err := s.Machine.checkListen(ctx, netip.AddrPortFrom(m.private, config.DefaultPort).String()); err != nil {
 			return nil, err
 		}
 	}
@@ -140,7 +143,7 @@ func (s *Setup) findHAProxy(m *facts) (err error) {
 
 // errNoHAProxy is for a machine that is to begin a cluster.
 var errNoHAProxy = remedy.Add(errors.New("there is no HAProxy here, and a cluster begins on a balancer; nothing was changed"),
-	"install it and your site first: apt install haproxy; for nginx, Traefik and Envoy: /usr/share/doc/buoy/docs/other-balancers.md")
+	`install it with "apt install haproxy", and add your site; for nginx, Traefik and Envoy: /usr/share/doc/buoy/docs/other-balancers.md`)
 
 func usesHAProxy(c *config.Config) bool {
 	return slices.ContainsFunc(c.Checks, func(c config.Check) bool { return c.HAProxy != nil })

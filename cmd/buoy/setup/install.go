@@ -8,7 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/ask"
-	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
 )
 
 // Options are the flags. Without a terminal, they replace the answers.
@@ -19,6 +19,7 @@ type Options struct {
 	IPs       []netip.Addr // the floating IPs
 	Witness   bool         // it only votes
 	TakeOver  bool         // it begins a cluster even if another machine has the address
+	Layer2    bool         // it shares an address of its network even in a cloud that buoy does not know
 	Replace   bool         // it takes the place of the member of its name
 	TokenFile string       // "-": standard input
 	CodeFile  string       // likewise
@@ -53,7 +54,7 @@ func (s *Setup) Run(ctx context.Context) error {
 		return err
 	}
 	if m.isMember() {
-		return s.complete(ctx, m)
+		return errors.Join(s.forgetJoin(), s.complete(ctx, m))
 	}
 	p, err := s.plan(ctx, m)
 	if err != nil {
@@ -67,23 +68,30 @@ func (s *Setup) Run(ctx context.Context) error {
 
 // plan returns all that is to be changed here, after the questions that this takes.
 func (s *Setup) plan(ctx context.Context, m *facts) (*plan, error) {
+	interrupted, err := s.resumeJoin(m)
+	if err != nil {
+		return nil, err
+	}
 	if m.config != nil && !s.isElsewhere(ctx, m) {
 		return s.planFiles(ctx, m)
 	}
-	if err := s.findCode(ctx, m); err != nil {
-		return nil, err
+	if !interrupted || s.CodeFile != "" { // Otherwise planJoin asks for the code, and for nothing else.
+		if err := s.findCode(ctx, m); err != nil {
+			return nil, err
+		}
 	}
 	switch {
-	case s.Join != "" || s.code != "":
+	case interrupted || s.Join != "" || s.code != "":
 		return s.planJoin(ctx, m)
 	default:
 		return s.planFirst(ctx, m)
 	}
 }
 
-// say prints a line for people, or several.
+// say prints a line for people, or several. A line that is too long for the terminal is broken between words, unless it is
+// indented, and never within double quotes.
 func (s *Setup) say(format string, args ...any) {
-	fmt.Fprintln(s.Out, oneline.CleanLines(fmt.Sprintf(format, args...)))
+	output.Entry(s.Out, "", fmt.Sprintf(format, args...))
 }
 
 func voters(n int) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/ask"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -164,11 +165,14 @@ func TestPrintHidesSecrets(t *testing.T) {
 
 // TestRefusalInSetup: what the daemon refuses is said in the words of setup.
 func TestRefusalInSetup(t *testing.T) {
-	for refusal, want := range map[string]string{
-		`lb1 there is a member of cluster web. To join it, run "buoy join 10.114.0.2:7400". To take the address away from there, run "buoy init --take-over"`: `lb1 there is a member of cluster web. To join it, run "sudo buoy setup --join 10.114.0.2". To take the address away from there, run "sudo buoy setup --take-over"`,
-		`To join its cluster, copy the secret and the name of the cluster from there, and run "buoy join 10.114.0.2:7500"`:                                    `To join its cluster, run "sudo buoy setup --join 10.114.0.2:7500"`,
+	for want, refusal := range map[string]error{
+		`why; to join its cluster, run "sudo buoy setup --join 10.114.0.2"; to move the address here, run "sudo buoy setup --take-over"`: fsm.Refuse(fsm.RefusedOtherCluster, "10.114.0.2:7400", "why", "; buoy join"),
+		`run "sudo buoy setup --join 10.114.0.2:7500"`:                fsm.Refuse(fsm.RefusedOtherCluster, "10.114.0.2:7500", "why", "; buoy join"),
+		`why; if that is a member, run "sudo buoy setup --join ADDR"`: fsm.Refuse(fsm.RefusedAddressTaken, "", "why", "; buoy join"),
+		`why; try again when`:                         fsm.Refuse(fsm.RefusedAddressMoving, "", "why", "; buoy join"),
+		`an older build says "buoy init --take-over"`: fsm.Refusef(`an older build says "buoy init --take-over"`),
 	} {
-		if got := inSetup.Replace(refusal); got != want {
+		if got := explainInit(refusal).Error(); !strings.Contains(got, want) || strings.Contains(got, "buoy join") {
 			t.Errorf("%s\nwant %s", got, want)
 		}
 	}

@@ -8,17 +8,25 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/layer2"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
+const commandManual = "/usr/share/doc/buoy/docs/command.md"
+
 // planLayer2 returns the plan for a machine in no cloud: the balancers share an address of their own network.
 func (s *Setup) planLayer2(ctx context.Context, m *facts) (*plan, error) {
-	iface, network, err := interfaceOf(m.private)
+	iface, network, err := s.Machine.findInterface(m.private)
 	if err != nil {
 		return nil, err
 	}
-	ips, err := s.freeAddresses(ctx, iface, network)
+	if m.inCloud {
+		s.say("This machine is in a cloud that buoy does not know: 169.254.169.254 answers.\n" +
+			"Most clouds do not let machines share an address of their network (layer2).\n" +
+			"There, buoy can run a program that moves the address:\n    " + commandManual)
+	}
+	ips, err := s.freeAddresses(ctx, m, iface, network)
 	if err != nil {
 		return nil, err
 	}
@@ -31,8 +39,11 @@ func (s *Setup) planLayer2(ctx context.Context, m *facts) (*plan, error) {
 
 // freeAddresses returns those of --ip, or asks for one to share until no machine on the network has it. An answer may
 // also be the code of another balancer. It is shown while it is typed, as on that balancer's screen; it works once.
-func (s *Setup) freeAddresses(ctx context.Context, iface string, network netip.Prefix) ([]netip.Addr, error) {
+func (s *Setup) freeAddresses(ctx context.Context, m *facts, iface string, network netip.Prefix) ([]netip.Addr, error) {
 	for _, ip := range s.IPs {
+		if err := s.confirmLayer2(ctx, m); err != nil {
+			return nil, err
+		}
 		if err := s.checkFree(ctx, iface, network, ip); err != nil {
 			return nil, err
 		}
@@ -40,7 +51,10 @@ func (s *Setup) freeAddresses(ctx context.Context, iface string, network netip.P
 	if len(s.IPs) > 0 {
 		return s.IPs, nil
 	}
-	s.say("No cloud answers at 169.254.169.254. Paste the code that another balancer has\nprinted. On the first one, type a free address for the balancers to share, in\n%s on %s.", network.Masked(), iface)
+	if !m.inCloud {
+		s.say("No cloud answers at 169.254.169.254.")
+	}
+	s.say("Paste the code that another balancer has printed. On the first one, type a free\naddress for the balancers to share, in %s on %s.", network.Masked(), iface)
 	for {
 		answer, err := s.Terminal.Line(ctx, "Code or free address: ", "--ip")
 		if err != nil {
@@ -51,21 +65,39 @@ func (s *Setup) freeAddresses(ctx context.Context, iface string, network netip.P
 			return nil, nil
 		}
 		if answer == "" {
-			s.say("In another cloud, buoy can run a program that moves the address:\n    /usr/share/doc/buoy/docs/command.md")
+			s.say("In another cloud, buoy can run a program that moves the address:\n    " + commandManual)
 			continue
 		}
 		answer, _, _ = strings.Cut(answer, "/") // the mask is known
 		ip, err := netip.ParseAddr(answer)
 		if err != nil {
-			err = fmt.Errorf("%q is neither a code nor an IP address", answer)
-		} else {
-			err = s.checkFree(ctx, iface, network, ip)
+			s.say("%q is neither a code nor an IP address.", answer)
+			continue
 		}
-		if err == nil {
+		if err := s.confirmLayer2(ctx, m); err != nil {
+			return nil, err
+		}
+		if err = s.checkFree(ctx, iface, network, ip); err == nil {
 			return []netip.Addr{ip}, nil
 		}
 		s.say("%s", sentence(err.Error()))
 	}
+}
+
+// confirmLayer2 asks once whether to share an address in a cloud that buoy does not know. --yes is no answer to that: the
+// cluster would look healthy, and no client would reach it.
+func (s *Setup) confirmLayer2(ctx context.Context, m *facts) (err error) {
+	if !m.inCloud || s.Layer2 || s.Print {
+		return nil
+	}
+	if !s.Terminal.IsTerminal() {
+		return remedy.Add(errors.New("a shared address may not work in this cloud; nothing was changed"),
+			"follow %s, or add --layer2 if this network lets machines share an address", commandManual)
+	}
+	if s.Layer2, err = s.Terminal.Confirm(ctx, "Share an address of this network all the same?", false, "--layer2"); err == nil && !s.Layer2 {
+		return errNothing
+	}
+	return err
 }
 
 // checkFree returns an error unless ip belongs to the network, and no machine answers for it or --take-over is given.
@@ -78,22 +110,30 @@ func (s *Setup) checkFree(ctx context.Context, iface string, network netip.Prefi
 	case ip == network.Masked().Addr() || !network.Contains(ip.Next()):
 		return fmt.Errorf("%s stands for the whole network, and no machine can have it", ip)
 	}
-	p, err := layer2.New(layer2.Options{Interface: iface, IPs: []netip.Addr{ip}})
-	if err != nil {
-		return err
-	}
-	defer p.Close()
 	defer s.notice("asking the network who has %s", ip)()
-	h, err := p.Holder(ctx, ip)
-	if err != nil || h.Instance == "" || s.TakeOver {
+	mac, holder, err := s.Machine.findHolder(ctx, iface, ip)
+	if err != nil || mac == "" || s.TakeOver {
 		return err
 	}
-	holder, _ := p.Instance(ctx, h.Instance) // without an address it is unknown
 	if err := s.findCluster(ctx, ip, holder); err != nil {
 		return err
 	}
-	return remedy.Add(fmt.Errorf("%s is taken: %s answers for it", ip, h.Instance),
-		"if that is a member, join it: sudo buoy setup --join ADDR, with its own address; to move the address here: sudo buoy setup --take-over")
+	return adviseOnTaken(fmt.Errorf("%s is taken: %s answers for it", ip, mac))
+}
+
+// askSegment returns the machine that answers for ip on this interface; no hardware address if there is none.
+func askSegment(ctx context.Context, iface string, ip netip.Addr) (mac string, holder assigner.Instance, err error) {
+	p, err := layer2.New(layer2.Options{Interface: iface, IPs: []netip.Addr{ip}})
+	if err != nil {
+		return "", holder, err
+	}
+	defer p.Close()
+	h, err := p.Holder(ctx, ip)
+	if err != nil || h.Instance == "" {
+		return "", holder, err
+	}
+	holder, _ = p.Instance(ctx, h.Instance) // without an address it is unknown
+	return h.Instance, holder, nil
 }
 
 // interfaceOf returns the interface with this address, and its network.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"os/user"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/clouds"
+	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
@@ -41,22 +43,25 @@ type Machine struct {
 	findOwner func(printOnly bool) (uid int, err error)
 	systemctl func(ctx context.Context, args ...string) error
 	unitDir   string // where systemd finds the operator's additions to units
-	// findHAProxy returns errStopped if HAProxy is installed and does not run.
-	findHAProxy func() (*haproxycfg.Running, error)
-	// testHAProxy returns why the HAProxy of the package does not start; "" if that is not known.
-	testHAProxy func(ctx context.Context, since time.Time) string
-	mayOpen     func(socket string) bool // whether the daemon may open this stats socket
-	findCloud   func(ctx context.Context) (clouds.Cloud, assigner.Place)
-	examine     func(ctx context.Context, config string) ([]doctor.Finding, error)
+	examine   func(ctx context.Context, config string) ([]doctor.Finding, error)
+
+	findHAProxy  func() (*haproxycfg.Running, error)               // errStopped if it is installed, and does not run
+	explainStart func(ctx context.Context, since time.Time) string // why HAProxy has not started; "" if unknown
+	mayOpen      func(socket string) bool                          // whether the daemon may open this stats socket
+
+	findCloud     func(ctx context.Context) (cloud clouds.Cloud, place assigner.Place, answers bool)
+	findInterface func(own netip.Addr) (name string, network netip.Prefix, err error)
+	findHolder    func(ctx context.Context, iface string, ip netip.Addr) (mac string, holder assigner.Instance, err error)
+	checkListen   func(ctx context.Context, address string) error
 }
 
 // ThisMachine returns the machine on which this process runs.
 func ThisMachine() Machine {
 	return Machine{
-		findOwner: findOwner, systemctl: runSystemctl, unitDir: "/etc/systemd/system",
-		findHAProxy: findRunningHAProxy, testHAProxy: haproxycfg.ExplainFailedStart, mayOpen: usableSocket,
-		findCloud: func(ctx context.Context) (clouds.Cloud, assigner.Place) { return wiring.FindCloud(ctx, "") },
-		examine:   runDoctor,
+		findOwner: findOwner, systemctl: runSystemctl, unitDir: "/etc/systemd/system", examine: runDoctor,
+		findHAProxy: findRunningHAProxy, explainStart: haproxycfg.ExplainFailedStart, mayOpen: usableSocket,
+		findCloud:     func(ctx context.Context) (clouds.Cloud, assigner.Place, bool) { return wiring.FindCloud(ctx, "") },
+		findInterface: interfaceOf, findHolder: askSegment, checkListen: peernet.CheckListen,
 	}
 }
 

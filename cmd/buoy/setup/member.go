@@ -9,6 +9,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -50,6 +51,24 @@ func (s *Setup) complete(ctx context.Context, m *facts) error {
 	}
 	s.report(status, found)
 	return nil
+}
+
+// explainLostConfig says how a running member gets its buoy.yaml back. setup does not write one, because it cannot know what
+// the operator had set.
+func (s *Setup) explainLostConfig(status view.Status) error {
+	self, _ := status.Own()
+	node := fmt.Sprintf("id: %s, listen: %q", status.Self, self.Address)
+	if self.Role == fsm.RoleWitness {
+		node += ", role: witness"
+	}
+	source := "copy it from another member"
+	if len(status.Members) == 1 {
+		source = "write it as in /usr/share/doc/buoy/docs/by-hand.md"
+	}
+	fact := fmt.Errorf("%s is a member of cluster %s, but its configuration is gone from %s, and the daemon would not start again",
+		status.Self, status.Cluster, s.Config)
+	return remedy.Add(fact, "restore the file from a backup, or %s, with this as its section node:\n    node: {%s}\nThen run %q",
+		source, node, "sudo buoy reload")
 }
 
 // checkSameCluster returns an error if --join names a member of another cluster.

@@ -74,7 +74,7 @@ func TestCodeOrAddress(t *testing.T) {
 		"10.114.0.0\n":    "10.114.0.0 stands for the whole network, and no machine can have it.\nCode or free address: ",
 	} {
 		s, shown := answering(t, Options{}, typed+code+"\n")
-		if _, err := s.freeAddresses(t.Context(), "eth0", netip.MustParsePrefix("10.114.0.2/24")); err != nil || s.code != code {
+		if _, err := s.freeAddresses(t.Context(), &facts{}, "eth0", netip.MustParsePrefix("10.114.0.2/24")); err != nil || s.code != code {
 			t.Errorf("%q: code %q, %v", typed, s.code, err)
 		}
 		if !strings.HasSuffix(shown.String(), want) {

@@ -152,7 +152,7 @@ func (s *Setup) offerHAProxyStart(ctx context.Context, verb string) error {
 	if _, failed := errors.AsType[*unitError](err); !failed {
 		return err
 	}
-	if reason := s.Machine.testHAProxy(ctx, since); reason != "" {
+	if reason := s.Machine.explainStart(ctx, since); reason != "" {
 		return remedy.Add(fmt.Errorf("HAProxy does not start: %s", reason), `correct that, then run "sudo buoy setup" again`)
 	}
 	return err

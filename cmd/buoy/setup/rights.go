@@ -1,11 +1,11 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -32,7 +32,7 @@ func (s *Setup) awaitAddresses(ctx context.Context, m *facts) error {
 			return ctx.Err()
 		}
 		if err != nil {
-			return remedy.Add(errors.New("no member has the address yet"), "see why: buoy status")
+			return remedy.Add(errors.New("no member has the address yet"), `see why with "buoy status"`)
 		}
 		if refusal == "" {
 			return nil
@@ -54,9 +54,7 @@ func haveHolders(all []view.Address) bool {
 func cannotWrite(v view.Status) string {
 	for _, p := range v.Problems {
 		if p.Code == view.CannotWrite && p.Member == v.Self {
-			_, why, _ := strings.Cut(p.Text, ": ")
-			why, _, _ = strings.Cut(why, "; ") // setup replaces the token itself
-			return why
+			return cmp.Or(p.Details, p.Text) // A daemon of an older build has no details.
 		}
 	}
 	return ""
@@ -70,7 +68,7 @@ func (s *Setup) replaceToken(ctx context.Context, m *facts, refusal string) erro
 	}
 	cannot := fmt.Errorf("this machine cannot move the address: %s", refusal)
 	if m.cloud.TokenFile == "" {
-		return remedy.Add(cannot, "see what is missing: sudo buoy doctor")
+		return remedy.Add(cannot, `see what is missing with "sudo buoy doctor"`)
 	}
 	if s.Yes || s.Print || !s.Terminal.IsTerminal() {
 		return remedy.Add(cannot, "write another token into %s, then try again", path)
@@ -84,7 +82,7 @@ func (s *Setup) replaceToken(ctx context.Context, m *facts, refusal string) erro
 		return err
 	}
 	if m.isMember() && len(m.status.Members) > 1 {
-		s.say("Now run sudo buoy setup on the other balancers, which still have the old one.")
+		s.say(`Now run "sudo buoy setup" on the other balancers, which still have the old one.`)
 	}
 	defer s.notice("waiting for buoy to restart")()
 	return s.Machine.systemctl(ctx, "restart", "buoy.service")

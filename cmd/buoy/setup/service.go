@@ -38,11 +38,6 @@ func (s *Setup) startUnits(ctx context.Context, p *plan) error {
 			return err
 		}
 	}
-	if p.anew {
-		if err := s.Machine.systemctl(ctx, "stop", "buoy.service"); err != nil {
-			return err
-		}
-	}
 	if err := s.enable(ctx, "buoy.service"); err != nil || !p.bridge {
 		return err
 	}

@@ -2,6 +2,8 @@ package wiring
 
 import (
 	"context"
+	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner"
@@ -13,11 +15,13 @@ import (
 const findTimeout = time.Second
 
 // FindCloud asks the metadata services of all clouds at once. It returns the cloud that describes this machine, and the
-// description; the zero values without such an answer in a second, as at any other cloud. A metadataURL that is not ""
-// replaces those of the clouds.
-func FindCloud(ctx context.Context, metadataURL string) (clouds.Cloud, assigner.Place) {
+// description; the zero values without such an answer in a second, as at any other cloud. inCloud reports any HTTP
+// answer, which also comes from clouds that buoy does not know. A metadataURL that is not "" replaces those of the clouds.
+func FindCloud(ctx context.Context, metadataURL string) (cloud clouds.Cloud, place assigner.Place, inCloud bool) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
+	var answered atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotFirstResponseByte: func() { answered.Store(true) }})
 	type answer struct {
 		cloud clouds.Cloud // the zero one: not this one
 		place assigner.Place
@@ -37,8 +41,8 @@ func FindCloud(ctx context.Context, metadataURL string) (clouds.Cloud, assigner.
 	}
 	for range Clouds {
 		if a := <-answers; a.cloud.Name != "" {
-			return a.cloud, a.place
+			return a.cloud, a.place, true
 		}
 	}
-	return clouds.Cloud{}, assigner.Place{}
+	return clouds.Cloud{}, assigner.Place{}, answered.Load()
 }

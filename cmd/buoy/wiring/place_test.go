@@ -30,15 +30,16 @@ func TestFindCloud(t *testing.T) {
 		"it hangs":         {http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }), "", assigner.Place{}},
 	} {
 		s := httptest.NewServer(c.service)
-		cloud, place := FindCloud(t.Context(), s.URL)
+		wantAnswer := name != "it hangs"
+		cloud, place, answers := FindCloud(t.Context(), s.URL)
 		for range 20 { // a busy machine may not answer in time
-			if cloud.Name == c.cloud {
+			if cloud.Name == c.cloud && answers == wantAnswer {
 				break
 			}
-			cloud, place = FindCloud(t.Context(), s.URL)
+			cloud, place, answers = FindCloud(t.Context(), s.URL)
 		}
-		if cloud.Name != c.cloud || place != c.place {
-			t.Errorf("%s: %q, %+v; want %q, %+v", name, cloud.Name, place, c.cloud, c.place)
+		if cloud.Name != c.cloud || place != c.place || answers != wantAnswer {
+			t.Errorf("%s: %q, %+v, answers %v; want %q, %+v", name, cloud.Name, place, answers, c.cloud, c.place)
 		}
 		s.Close()
 	}
