@@ -51,9 +51,10 @@ type Contact struct {
 	Hint *Hint `json:"hint,omitempty"`
 }
 
-// Finding is a warning about a member's machine on its way to the leader. Package view explains the fields.
+// Finding is a warning of a member on its way to the leader. Package view explains the fields.
 type Finding struct {
 	Code    string     `json:"code"`
+	Member  string     `json:"member,omitempty"`
 	Fact    string     `json:"fact"`
 	Remedy  string     `json:"remedy,omitempty"`
 	Repair  string     `json:"repair,omitempty"`

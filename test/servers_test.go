@@ -4,7 +4,6 @@ package test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -111,7 +110,8 @@ func (s *story) unmoved(name, holder string, do func(context.Context, *story) er
 			return err
 		}
 		if len(s.w.Cloud.Writes(time.Time{})) != before {
-			return errors.New("the address has moved")
+			history, _ := s.w.Node(holder).Buoy(ctx, "history")
+			return fmt.Errorf("the address has moved:\n%s", history)
 		}
 		return nil
 	}, holder)

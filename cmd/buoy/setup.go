@@ -30,7 +30,7 @@ repair that it can make, and shows what remains. It fails if a repair is still n
 Without a terminal, flags and files replace the answers.
 
 With --bridge it adds the lines to haproxy.cfg that let the other balancers relay clients to this
-one, and enables the bridge. Run it on each balancer, and again after you add or remove one.`,
+one, and enables the bridge. Run it on each balancer.`,
 		Example: `  sudo buoy setup
   sudo buoy setup --bridge
   sudo buoy setup --yes --code-file /root/code`,

@@ -154,3 +154,15 @@ tests:
       - expr: count by (member) (ALERTS{alertname="BuoyMemberPubliclyUnreachable",alertstate="firing"})
         eval_time: 30m
         exp_samples: [{labels: '{member="lb2"}', value: 1}]
+
+  # A tool writes haproxy.cfg on lb2 without the bridge's lines. A pause has an alert of its own.
+  - name: a broken installation
+    interval: 1m
+    input_series:
+      - {series: 'buoy_findings{cluster="web",node="lb1",code="bridge_lines",health="warning",member="lb2"}', values: '1x30'}
+      - {series: 'buoy_findings{cluster="web",node="lb1",code="paused",health="warning"}', values: '1x30'}
+    promql_expr_test:
+      - expr: count by (member, code) (ALERTS{alertname="BuoyInstallationBroken",alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{code="bridge_lines",member="lb2"}', value: 1}

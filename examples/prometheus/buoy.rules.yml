@@ -94,6 +94,15 @@ groups:
           description: buoy saves them for claims, so it notices later if the address is moved away. Give each node its own token.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/errors.md#the-address-and-the-cloud
 
+      - alert: BuoyInstallationBroken
+        expr: max by (cluster, member, code) (buoy_findings{code=~"ports_changed|haproxy_lines|address_missing|bridge_.*"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The installation of {{ $labels.member }}, cluster {{ $labels.cluster }}, has a fault: {{ $labels.code }}"
+          description: The next failover may cost requests, or may not help. "buoy status" says what to do, and "sudo buoy setup" there repairs most of these faults.
+          runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/findings.md#the-installation
+
       - alert: BuoyPausedForDays
         expr: max by (cluster) (buoy_paused) == 1
         for: 2d

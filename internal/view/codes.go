@@ -31,6 +31,7 @@ const (
 // Codes about the daemon of Finding.Member.
 const (
 	Unanswered        Code = "unanswered"         // it does not answer the others
+	PortClosed        Code = "port_closed"        // it leads, and another member cannot connect to it
 	Ineligible        Code = "ineligible"         // it may not have an address, and its checks do not say why
 	CatchingUp        Code = "catching_up"        // it lacks the newest entries of the log
 	Damped            Code = "damped"             // its faults have moved the address too often

@@ -129,7 +129,7 @@ func AddFindings(c *fsm.Contact, found []Finding) {
 	for _, f := range found {
 		c.Warnings, c.Codes = append(c.Warnings, f.Text), append(c.Codes, string(f.Code))
 		c.Findings = append(c.Findings, fsm.Finding{
-			Code: string(f.Code), Fact: f.Fact(), Remedy: f.Remedy, Repair: string(f.Repair), Details: f.Details, Address: f.Address,
+			Code: string(f.Code), Member: f.Member, Fact: f.Fact(), Remedy: f.Remedy, Repair: string(f.Repair), Details: f.Details, Address: f.Address,
 		})
 	}
 }
@@ -137,7 +137,7 @@ func AddFindings(c *fsm.Contact, found []Finding) {
 // FindingsIn returns what the member that has answered with c has found on its own machine.
 func FindingsIn(c fsm.Contact) (found []Finding) {
 	for _, f := range c.Findings {
-		found = append(found, Warning(Code(f.Code), f.Fact, f.Remedy).About(c.Name).At(f.Address).WithRepair(Repair(f.Repair)).WithDetails(f.Details))
+		found = append(found, Warning(Code(f.Code), f.Fact, f.Remedy).About(f.Member).At(f.Address).WithRepair(Repair(f.Repair)).WithDetails(f.Details))
 	}
 	if len(found) > 0 {
 		return found

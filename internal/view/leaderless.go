@@ -132,15 +132,35 @@ func (s Status) leftOut() Finding {
 	return f
 }
 
-// ExplainOwnSilence rewords the leader's finding that this node does not answer. This node runs and reaches the leader, so the
-// packets of the others do not arrive here. own is the view of this node.
+// ExplainOwnSilence rewords the leader's findings that this node does not answer. This node runs and is in contact with the
+// leader, so the packets of the others do not arrive here. own is the view of this node.
 func (s *Status) ExplainOwnSilence(own Status) {
 	s.Node, s.OpenPort = own.Node, own.OpenPort
-	for i, f := range s.Problems {
-		if f.Code == Unanswered && f.Member == s.Self {
-			s.Problems[i] = Warning(Unanswered, s.unreachedHere(), s.openOwnPort()).About(s.Self)
+	problems := slices.Clone(s.Problems)
+	for i, f := range problems {
+		if s.missesSelf(f) {
+			problems[i] = Warning(f.Code, s.unreachedHere(), s.openOwnPort()).About(s.Self)
 		}
 	}
+	s.setProblems(problems)
+}
+
+// IsUnreached reports whether another member gets no answer from this node.
+func (s Status) IsUnreached() bool { return slices.ContainsFunc(s.Problems, s.missesSelf) }
+
+func (s Status) missesSelf(f Finding) bool {
+	return f.Member == s.Self && (f.Code == Unanswered || f.Code == PortClosed)
+}
+
+// UnreachedLeader returns a finding for the leader if this node follows it, and could not ask it for its view. The leader opens
+// its own connections, so it does not notice that its port is closed, and the next leader would take it for lost.
+func (s Status) UnreachedLeader() []Finding {
+	leader, known := s.Leader()
+	if !known || !slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == OwnView }) {
+		return nil
+	}
+	fact := fmt.Sprintf("%s cannot reach %s at %s", s.Self, leader.ID, leader.Address)
+	return []Finding{Warning(PortClosed, fact, `open that port in the firewall there, as "buoy status" there says`).About(leader.ID)}
 }
 
 // unreachedHere returns the fact that the members' port of this node is closed to the others.

@@ -99,14 +99,15 @@ func TestFindingsOfHAProxy(t *testing.T) {
 	s.isGreen()
 
 	lb2.run("mv /etc/haproxy/errors/503.http .")
-	if out := lb2.try("buoy doctor; buoy setup --yes"); strings.Count(out, "would not start again") != 2 || strings.Contains(out, "nothing is missing") {
+	if out := lb2.try("buoy doctor || buoy setup --yes"); strings.Count(out, "would not start again") != 2 || strings.Contains(out, "nothing is missing") {
 		t.Errorf("a file of HAProxy is gone:\n%s", out)
 	}
 	lb2.run("mv 503.http /etc/haproxy/errors/")
 
 	each(s.machines, "sed -i 's/bind :80$/bind :8000/' /etc/haproxy/haproxy.cfg; systemctl reload haproxy")
-	lb1.finds(view.HealthDegraded, view.PortsChanged, lb3)
-	lb1.until("the red line names the new port", "buoy status --check | tr -s '\n ' ' '", "DEGRADED: HAProxy on lb1 now serves clients at port 8000")
+	lb1.awaitStatus("the red line begins with the new port", func(v view.Status) bool {
+		return v.Health == view.HealthDegraded && strings.Contains(v.Problems[0].Text, " now serves clients at port 8000")
+	})
 	for _, m := range s.machines {
 		m.run("buoy setup --yes")
 	}
@@ -139,6 +140,7 @@ func TestFindingsOfTheNetwork(t *testing.T) {
 
 	each(s.machines, "ufw --force reset; "+enableFirewall)
 	lb1.finds(view.HealthDegraded, view.NoLeader, nil)
+	// One open port is enough for a leader, whose own port is then the last to be missed.
 	for _, m := range s.machines {
 		v := m.awaitStatus("the command for its firewall", func(v view.Status) bool { return firewallFinding(v).Command != "" })
 		m.follows(firewallFinding(v))

@@ -42,7 +42,7 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	cfg, status := w.config(), w.status(ctx)
 	own, isMember := status.Own()
 	if !isMember || cfg.Node.Role == config.RoleWitness {
-		return nil
+		return status.UnreachedLeader()
 	}
 	if w.arrival == nil {
 		if arrival, err := wiring.Arrival(ctx, cfg); err == nil {
@@ -53,7 +53,7 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 		Config: cfg, Arrival: w.arrival, HAProxy: readHAProxy(own.Process), Cause: causeOf(own),
 		Balancers: upkeep.Balancers(status), BridgeInUse: status.BridgeInUse(),
 	}
-	found := append(w.findMissingAddresses(cfg), in.CompareWithCheck()...)
+	found := slices.Concat(w.findMissingAddresses(cfg), in.CompareWithCheck(), status.UnreachedLeader())
 	if plan, known := in.PlanBridge(); known {
 		found = append(found, in.JudgeBridge(plan)...)
 	}
