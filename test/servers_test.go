@@ -109,9 +109,10 @@ func (s *story) unmoved(name, holder string, do func(context.Context, *story) er
 		if err := s.awaitLooks(ctx, "lb1", holder, 2); err != nil {
 			return err
 		}
-		if len(s.w.Cloud.Writes(time.Time{})) != before {
+		if writes := s.w.Cloud.Writes(time.Time{})[before:]; len(writes) > 0 {
 			history, _ := s.w.Node(holder).Buoy(ctx, "history")
-			return fmt.Errorf("the address has moved:\n%s", history)
+			status, _ := s.w.Node(holder).Buoy(ctx, "status")
+			return fmt.Errorf("the address has moved: %+v\n%s%s", writes, history, status)
 		}
 		return nil
 	}, holder)

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -26,6 +28,7 @@ const (
 type installationWatcher struct {
 	config func() *config.Config
 	status func(context.Context) view.Status // the leader's view, if it answers
+	checks func() []healthcheck.Status
 	bridge *bridge
 
 	arrival []netip.Addr // of each floating IP; nil until the metadata service has answered
@@ -40,8 +43,7 @@ func newInstallationCheck(w *installationWatcher) *upkeepCheck {
 // findFaults returns what is wrong with the installation now.
 func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	cfg, status := w.config(), w.status(ctx)
-	own, isMember := status.Own()
-	if !isMember || cfg.Node.Role == config.RoleWitness {
+	if _, isMember := status.Own(); !isMember || cfg.Node.Role == config.RoleWitness {
 		return status.UnreachedLeader()
 	}
 	if w.arrival == nil {
@@ -49,8 +51,9 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 			w.arrival = arrival
 		}
 	}
+	process, cause := describeHAProxy(w.checks())
 	in := upkeep.Installation{
-		Config: cfg, Arrival: w.arrival, HAProxy: readHAProxy(own.Process), Cause: causeOf(own),
+		Config: cfg, Arrival: w.arrival, HAProxy: readHAProxy(process), Cause: cause,
 		Balancers: upkeep.Balancers(status), BridgeInUse: status.BridgeInUse(),
 	}
 	found := slices.Concat(w.findMissingAddresses(cfg), in.CompareWithCheck(), status.UnreachedLeader())
@@ -90,12 +93,10 @@ func readHAProxy(process int) *haproxycfg.Running {
 	return haproxy
 }
 
-// causeOf returns why the check of HAProxy on m fails or warns; "" if it does not.
-func causeOf(m view.Member) string {
-	for _, c := range m.Checks {
-		if c.Cause != "" {
-			return c.Cause
-		}
+// describeHAProxy returns the ID of HAProxy's process, and why its check fails or warns, as far as the checks know.
+func describeHAProxy(checks []healthcheck.Status) (process int, cause string) {
+	for _, c := range checks {
+		process, cause = cmp.Or(process, c.Process), cmp.Or(cause, c.Cause)
 	}
-	return ""
+	return process, cause
 }
