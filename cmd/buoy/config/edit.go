@@ -5,6 +5,9 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"strings"
+
+	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 // Update has new values for a configuration that exists. Zero fields change nothing.
@@ -18,14 +21,23 @@ type Update struct {
 // ErrLayout means that a file is written in a way in which [Config.Edit] cannot change a value alone.
 var ErrLayout = errors.New("its layout does not let buoy change these values alone")
 
+const byteOrderMark = "\ufeff"
+
 // Edit returns the text of c with the values of u. All else stays as the operator has written it, including comments.
 func (c *Config) Edit(u Update) (string, error) {
-	text := source(c.Source)
+	plain, hasMark := strings.CutPrefix(c.Source, byteOrderMark)
+	if strings.ReplaceAll(plain, "\r\n", "\n") != textfile.Decode([]byte(c.Source)) {
+		return "", ErrLayout // The parser has seen other lines, as in UTF-16.
+	}
+	text := source(plain)
 	for _, p := range c.checkValues(u) {
 		text = text.setInCheck(u.Check, p)
 	}
 	if c.changesPorts(u) {
 		text = text.set(text.parse(), pair{"ports", listOf(u.Ports)})
+	}
+	if hasMark {
+		text = byteOrderMark + text
 	}
 	edited, err := Parse("the new configuration", []byte(text))
 	if err != nil || !c.differsOnlyBy(u, *edited) {

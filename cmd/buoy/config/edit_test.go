@@ -37,13 +37,13 @@ func TestEditKeepsTheLayout(t *testing.T) {
 			"ports: [443, 8000]\nchecks:\n  - haproxy:\n      monitor_optional: true\n      monitor: # ours\n        http://127.0.0.1:8000/up\n",
 		},
 	} {
-		for _, ending := range []string{"\n", "\r\n"} {
-			c, err := Parse("buoy.yaml", []byte(strings.ReplaceAll(editedHead+test.old, "\n", ending)))
+		for ending, mark := range map[string]string{"\n": "", "\r\n": byteOrderMark} {
+			c, err := Parse("buoy.yaml", []byte(mark+strings.ReplaceAll(editedHead+test.old, "\n", ending)))
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
 			got, err := c.Edit(u)
-			if want := strings.ReplaceAll(editedHead+test.want, "\n", ending); got != want {
+			if want := mark + strings.ReplaceAll(editedHead+test.want, "\n", ending); got != want {
 				t.Errorf("%s: %v\n got %q\nwant %q", name, err, got, want)
 			}
 		}
@@ -52,17 +52,37 @@ func TestEditKeepsTheLayout(t *testing.T) {
 
 // TestEditRefusesWhatItWouldDamage: the operator then gets the values.
 func TestEditRefusesWhatItWouldDamage(t *testing.T) {
-	c, err := Parse("buoy.yaml", []byte(editedHead+"ports:\n  -\n    80\nchecks:\n  - haproxy: {monitor: \"tcp://127.0.0.1:80\"}\n"))
+	c, err := Parse("buoy.yaml", []byte(editedHead+"ports: [80]\nchecks:\n  - haproxy: {monitor: \"tcp://127.0.0.1:80\"}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	u := Update{Monitor: "tcp://127.0.0.1:81", Ports: []uint16{}}
-	c.Source = strings.Replace(c.Source, "cluster: web", "cluster: other", 1) // as if the editor had hit another value
+	u := Update{Monitor: "tcp://127.0.0.1:81", Ports: []uint16{81}}
+	c.Source = strings.Replace(c.Source, "cluster: web", "cluster: other", 1) // as if the edit had hit another value
 	if text, err := c.Edit(u); !errors.Is(err, ErrLayout) {
 		t.Errorf("%v\n%s", err, text)
 	}
-	u.Ports = []uint16{81}
 	if got, want := c.FormatUpdate(u), "checks:\n  - haproxy:\n      monitor: tcp://127.0.0.1:81\nports: [81]\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+// FuzzEdit: whatever the layout of a valid file is, Edit either refuses it or returns a file with the new ports.
+func FuzzEdit(f *testing.F) {
+	for _, ending := range []string{"\n", "\r\n", "\r"} {
+		f.Add(strings.ReplaceAll(editedHead+"checks:\n  - haproxy:\n      socket: /a # b\nports:\n  - 80\n  - 81\n", "\n", ending))
+		f.Add(strings.ReplaceAll(editedHead+"checks: [{haproxy: {}}]\nports: [80]\n", "\n", ending))
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		c, err := Parse("buoy.yaml", []byte(text))
+		if err != nil || len(c.Checks) == 0 || c.Checks[0].HAProxy == nil {
+			return
+		}
+		edited, err := c.Edit(Update{Monitor: "tcp://127.0.0.1:8000", Ports: []uint16{8000}})
+		if err != nil {
+			return
+		}
+		if c, err = Parse("buoy.yaml", []byte(edited)); err != nil || !samePorts(c.Ports, []uint16{8000}) {
+			t.Errorf("%v\n%s", err, edited)
+		}
+	})
 }

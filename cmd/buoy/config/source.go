@@ -182,6 +182,8 @@ func (s source) replaceItems(old *ast.SequenceNode, items []any) source {
 	for _, n := range old.Values {
 		i, value := at(n).Line-1, n.GetToken().Value
 		switch {
+		case i >= len(lines): // The parser can miscount lines after a text of several lines.
+			return s
 		case slices.ContainsFunc(items, func(item any) bool { return scalar(item) == value }):
 		case len(missing) > 0:
 			lines[i], missing = strings.Replace(lines[i], value, missing[0], 1), missing[1:]
