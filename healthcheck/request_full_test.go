@@ -28,7 +28,7 @@ func TestOptionalMonitor(t *testing.T) {
 		if r := check(path, false); r.State != HardFailure || r.Cause != fsm.CauseDataPath {
 			t.Errorf("%s: %+v, want a hard failure", path, r)
 		}
-		if r := check(path, true); r.State != SoftFailure || r.Cause != fsm.CauseMonitorURL || r.Weight != 0 || !strings.Contains(r.Output, "run sudo buoy setup again") {
+		if r := check(path, true); r.State != SoftFailure || r.Cause != fsm.CauseMonitorURL || r.Weight != 0 || !strings.Contains(r.Output, "may have removed monitor-uri") {
 			t.Errorf("%s is optional: %+v, want a warning", path, r)
 		}
 	}

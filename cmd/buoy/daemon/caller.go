@@ -34,7 +34,7 @@ func withUser(ctx context.Context, c net.Conn) context.Context {
 // mayReadSecrets refuses users who administer the node through the socket but cannot read its secrets.
 func mayReadSecrets(ctx context.Context) error {
 	if user, ok := ctx.Value(userKey{}).(int); !ok || user != 0 && user != os.Geteuid() {
-		return fsm.Refusef("a code gives access to the cluster's secrets, so only root can get one: run sudo buoy invite")
+		return fsm.Refusef("a code gives access to the cluster's secrets, so only root can get one: run \"sudo buoy invite\"")
 	}
 	return nil
 }
