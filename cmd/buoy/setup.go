@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/buoy-lb/buoy/cmd/buoy/ask"
+	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 	"github.com/buoy-lb/buoy/cmd/buoy/setup"
 )
 
@@ -46,14 +46,14 @@ one, and enables the bridge. Run it on each balancer.`,
 			s := &setup.Setup{
 				Options: o, Config: g.config, Version: version, Out: cmd.OutOrStdout(), Machine: setup.ThisMachine(),
 				Client:   func() setup.Daemon { return g.client() },
-				Terminal: ask.Terminal{In: cmd.InOrStdin(), Out: cmd.ErrOrStderr()},
+				Terminal: prompt.Terminal{In: cmd.InOrStdin(), Out: cmd.ErrOrStderr()},
 			}
 			run := s.Run
 			if bridge {
 				run = s.Bridge
 			}
 			err = run(cmd.Context())
-			if missing, ok := errors.AsType[*ask.UnansweredError](err); ok {
+			if missing, ok := errors.AsType[*prompt.UnansweredError](err); ok {
 				return &usageError{cmd.CommandPath(), missing}
 			}
 			return err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
-	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/network"
@@ -52,16 +52,16 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 		}
 	}
 	process, cause := describeHAProxy(w.checks())
-	in := upkeep.Installation{
+	in := hostcheck.Installation{
 		Config: cfg, Arrival: w.arrival, HAProxy: readHAProxy(process), Cause: cause,
-		Balancers: upkeep.Balancers(status), BridgeInUse: status.BridgeInUse(),
+		Balancers: hostcheck.Balancers(status), BridgeInUse: status.BridgeInUse(),
 	}
 	found := slices.Concat(w.findMissingAddresses(cfg), in.CompareWithCheck(), status.UnreachedLeader())
 	if plan, known := in.PlanBridge(); known {
 		found = append(found, in.JudgeBridge(plan)...)
 	}
-	if w.bridge.get() == nil && (in.BridgeInUse || w.bridge.hasWorked()) && upkeep.UnitEnabled("", "buoy-bridge.service") {
-		found = append(found, upkeep.StoppedBridge(cfg.Node.ID))
+	if w.bridge.get() == nil && (in.BridgeInUse || w.bridge.hasWorked()) && hostcheck.UnitEnabled("", "buoy-bridge.service") {
+		found = append(found, hostcheck.StoppedBridge(cfg.Node.ID))
 	}
 	return found
 }
@@ -77,8 +77,8 @@ func (w *installationWatcher) findMissingAddresses(cfg *config.Config) (found []
 		switch isHere := network.IsOwn(local); {
 		case isHere && !wasHere:
 			w.seen = append(w.seen, local)
-		case !isHere && (wasHere || upkeep.UnitEnabled("", upkeep.AddressUnit(ip))):
-			found = append(found, upkeep.MissingAddress(cfg.Node.ID, ip, local))
+		case !isHere && (wasHere || hostcheck.UnitEnabled("", hostcheck.AddressUnit(ip))):
+			found = append(found, hostcheck.MissingAddress(cfg.Node.ID, ip, local))
 		}
 	}
 	return found

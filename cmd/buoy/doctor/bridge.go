@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/bridge"
-	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/proc"
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -48,7 +48,7 @@ func (d *doctor) bridge(ctx context.Context) []Finding {
 		found = append(found, d.relays(ctx, others)...)
 	}
 	if inUse && enabled && !runs {
-		found = append(found, d.shared(check, Warning, upkeep.StoppedBridge(d.Config.Node.ID)))
+		found = append(found, d.shared(check, Warning, hostcheck.StoppedBridge(d.Config.Node.ID)))
 	}
 	return found
 }
@@ -65,7 +65,7 @@ func (d *doctor) otherBalancers() ([]view.Member, error) {
 // configuration.
 func (d *doctor) usesBridge() (enabled, runs bool) {
 	processes, _ := filepath.Glob(d.root + "/proc/[1-9]*/cmdline") // the pattern is valid
-	return upkeep.UnitEnabled(d.root, "buoy-bridge.service"), slices.ContainsFunc(processes, func(path string) bool {
+	return hostcheck.UnitEnabled(d.root, "buoy-bridge.service"), slices.ContainsFunc(processes, func(path string) bool {
 		args := proc.Process(filepath.Dir(path)).List("cmdline")
 		line := strings.Join(args, " ")
 		another := strings.Contains(line, "--config") && !strings.Contains(line, d.Path)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
-	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -132,7 +132,7 @@ func newDoctor(n Node) *doctor {
 	d.drift = sync.OnceValues(func() (time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
 		defer cancel()
-		return upkeep.Drift(ctx, cfg.Provider)
+		return hostcheck.Drift(ctx, cfg.Provider)
 	})
 	return d
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
-	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/notify"
 	"github.com/buoy-lb/buoy/internal/program"
@@ -66,7 +66,7 @@ func (d *doctor) dataDir(context.Context) []Finding {
 		return []Finding{problem(check, fmt.Sprintf("install -d -m 700 -o %s %s", d.User, dir),
 			"%s does not exist, and %s cannot create it", dir, d.User)}
 	}
-	free, err := upkeep.Space(there)
+	free, err := hostcheck.Space(there)
 	switch {
 	case err != nil:
 		return []Finding{wrong(check, err, "")}

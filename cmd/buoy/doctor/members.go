@@ -17,7 +17,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cluster"
 	"github.com/buoy-lb/buoy/cluster/peernet"
-	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/api"
@@ -120,9 +120,9 @@ func (d *doctor) ask(ctx context.Context, peers *api.Peers, address string, notR
 	name := "member " + c.Member.Name
 	found := d.differences(name, c.Member, seen)
 	own, _ := d.drift() // 0 if unknown
-	if ahead := time.Until(seen.Time); ahead.Abs() > upkeep.ClockSlack && own.Abs() <= upkeep.ClockSlack {
-		found = append(found, problem(name, "on the machine whose clock is wrong, "+upkeep.SetClock,
-			"its clock is %v %s ours", ahead.Abs().Round(time.Second), upkeep.Direction(ahead)))
+	if ahead := time.Until(seen.Time); ahead.Abs() > hostcheck.ClockSlack && own.Abs() <= hostcheck.ClockSlack {
+		found = append(found, problem(name, "on the machine whose clock is wrong, "+hostcheck.SetClock,
+			"its clock is %v %s ours", ahead.Abs().Round(time.Second), hostcheck.Direction(ahead)))
 	}
 	if found == nil {
 		found = append(found, fine(name, "answers at %s, and agrees", address))
@@ -141,7 +141,7 @@ func (d *doctor) memberRemedy(err error, address string) string {
 	case is[x509.UnknownAuthorityError](err):
 		return fmt.Sprintf("use one secret and one cluster: on all members; compare: sudo sha256sum %s", d.Config.SecretFile)
 	case is[x509.CertificateInvalidError](err):
-		return "on the machine whose clock is wrong, " + upkeep.SetClock
+		return "on the machine whose clock is wrong, " + hostcheck.SetClock
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Sprintf("on %s: systemctl start buoy", at.Addr())
 	}

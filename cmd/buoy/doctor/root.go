@@ -8,13 +8,13 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
-	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/healthcheck"
 )
 
 // AsRoot is what the doctor finds out before it becomes the daemon's user, because only root can.
 type AsRoot struct {
-	// Sites are the names in HAProxy's certificates, from [upkeep.Named].
+	// Sites are the names in HAProxy's certificates, from [hostcheck.Named].
 	Sites map[string]string
 	// HAProxy is the one that the checks ask, with a file that the daemon's user may be unable to read; nil if none was found.
 	HAProxy *haproxycfg.Running
@@ -25,7 +25,7 @@ type AsRoot struct {
 
 // ExamineAsRoot returns what only root can find out about the node that cfg configures.
 func ExamineAsRoot(ctx context.Context, cfg *config.Config) AsRoot {
-	found := AsRoot{Sites: upkeep.Named(ctx, cfg, true)}
+	found := AsRoot{Sites: hostcheck.Named(ctx, cfg, true)}
 	ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
 	defer cancel()
 	found.HAProxy = findHAProxy(ctx, cfg)

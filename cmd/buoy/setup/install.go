@@ -7,8 +7,8 @@ import (
 	"io"
 	"net/netip"
 
-	"github.com/buoy-lb/buoy/cmd/buoy/ask"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
+	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 )
 
 // Options are the flags. Without a terminal, they replace the answers.
@@ -33,7 +33,7 @@ type Setup struct {
 	Options
 	Config   string // the path of buoy.yaml
 	Version  string
-	Terminal ask.Terminal
+	Terminal prompt.Terminal
 	Out      io.Writer
 	Client   func() Daemon
 	Machine  Machine

@@ -11,9 +11,9 @@ import (
 	"github.com/buoy-lb/buoy/assigner/cloudhttp"
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cluster/peernet"
-	"github.com/buoy-lb/buoy/cmd/buoy/ask"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -23,7 +23,7 @@ func newSetup(t *testing.T, o Options) (*Setup, *strings.Builder) {
 	t.Helper()
 	out := &strings.Builder{}
 	s := &Setup{Options: o, Config: filepath.Join(t.TempDir(), "buoy.yaml"), Out: out, Machine: ThisMachine()}
-	s.Terminal = ask.Terminal{In: strings.NewReader(""), Out: out}
+	s.Terminal = prompt.Terminal{In: strings.NewReader(""), Out: out}
 	return s, out
 }
 

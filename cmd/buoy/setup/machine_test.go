@@ -17,10 +17,10 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/clouds"
-	"github.com/buoy-lb/buoy/cmd/buoy/ask"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -229,7 +229,7 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 	o.Name, o.Listen = "lb1", addr("10.114.0.2")
 	shown := &strings.Builder{}
 	s := &Setup{Options: o, Config: f.path("buoy.yaml"), Out: shown, Client: func() Daemon { return f }}
-	s.Terminal = ask.Terminal{In: strings.NewReader(""), Out: shown}
+	s.Terminal = prompt.Terminal{In: strings.NewReader(""), Out: shown}
 	if typed != "" {
 		keyboard, terminal := testutil.Terminal(f.t)
 		s.Terminal.In = terminal

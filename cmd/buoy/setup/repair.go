@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/buoy-lb/buoy/cmd/buoy/ask"
 	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
+	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -66,7 +66,7 @@ func (s *Setup) repairAll(ctx context.Context, m *facts) (found []doctor.Finding
 		for _, r := range listRepairs(found, offered) {
 			offered = append(offered, r)
 			failure := s.offerRepair(ctx, m, r, found)
-			if _, unanswered := errors.AsType[*ask.UnansweredError](failure); unanswered || ctx.Err() != nil {
+			if _, unanswered := errors.AsType[*prompt.UnansweredError](failure); unanswered || ctx.Err() != nil {
 				return nil, nil, cmp.Or(failure, ctx.Err())
 			}
 			if failure == nil && !s.Print {

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
-	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -32,9 +32,9 @@ type upkeepCheck struct {
 
 // newUpkeep returns the checks of this machine. current returns the configuration in use.
 func newUpkeep(current func() *config.Config) (all []*upkeepCheck) {
-	for _, check := range upkeep.Checks(current()) {
+	for _, check := range hostcheck.Checks(current()) {
 		run := func(ctx context.Context) []view.Finding { return check.Findings(ctx, current()) }
-		all = append(all, &upkeepCheck{run: run, interval: upkeep.Interval, confirm: upkeepConfirm})
+		all = append(all, &upkeepCheck{run: run, interval: hostcheck.Interval, confirm: upkeepConfirm})
 	}
 	return all
 }

@@ -1,7 +1,7 @@
-// Package upkeep checks what goes wrong with a machine over time, while its load balancer may still pass its health checks: a
+// Package hostcheck checks what goes wrong with a machine over time, while its load balancer may still pass its health checks: a
 // full disk, a wrong clock, no DNS, a certificate that expires, or an installation that no longer fits buoy.yaml and the
 // members. No check needs root. The doctor runs the checks once, and the daemon repeats them.
-package upkeep
+package hostcheck
 
 import (
 	"context"

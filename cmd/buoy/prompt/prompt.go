@@ -1,5 +1,5 @@
-// Package ask asks a person at a terminal.
-package ask
+// Package prompt asks a person at a terminal.
+package prompt
 
 import (
 	"context"

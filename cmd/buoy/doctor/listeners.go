@@ -13,7 +13,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
-	"github.com/buoy-lb/buoy/cmd/buoy/upkeep"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/internal/network"
 )
 
@@ -75,7 +75,7 @@ func (d *doctor) arrivalOf(ctx context.Context, ip netip.Addr) []Finding {
 	}
 	switch {
 	case (local == ip || anchor) && !network.IsOwn(local):
-		return []Finding{d.shared(check, Problem, upkeep.MissingAddress(d.Config.Node.ID, ip, local))}
+		return []Finding{d.shared(check, Problem, hostcheck.MissingAddress(d.Config.Node.ID, ip, local))}
 	case local == ip, anchor:
 		return d.frontends(ctx, ip, local)
 	}
@@ -125,15 +125,15 @@ func (d *doctor) restart(ctx context.Context) []Finding {
 // certificate examines the certificate that clients get.
 func (d *doctor) certificate(ctx context.Context) []Finding {
 	const check = "certificate"
-	err := upkeep.Certificates(ctx, d.Config, d.AsRoot.Sites)
+	err := hostcheck.Certificates(ctx, d.Config, d.AsRoot.Sites)
 	if err == nil {
-		err = upkeep.DefaultCertificate(ctx, d.Config)
+		err = hostcheck.DefaultCertificate(ctx, d.Config)
 	}
 	if err == nil {
 		return nil
 	}
 	f := wrong(check, err, "")
-	if !errors.Is(err, upkeep.ErrEnded) {
+	if !errors.Is(err, hostcheck.ErrEnded) {
 		f.State = Warning
 	}
 	return []Finding{f}
