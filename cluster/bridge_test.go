@@ -42,7 +42,7 @@ func TestBridge(t *testing.T) {
 				if n := len(w.cloud.writes()) - writes; n != 1 {
 					t.Errorf("%d orders", n)
 				}
-				if last := w.leader().Status().Last(); lb1.Node != nil && last.Stages.Bridge < 2*time.Second-tickInterval {
+				if last := w.leader().Status().LastMove(); lb1.Node != nil && last.Stages.Bridge < 2*time.Second-tickInterval {
 					t.Errorf("the history says %+v", last.Stages)
 				}
 			})

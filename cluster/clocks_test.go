@@ -64,7 +64,7 @@ func TestDurationsByAWrongClock(t *testing.T) {
 					From: lb1, To: lb2, Code: fsm.ReasonRequested, Requested: true, Term: w.leader().replica.Raft.CurrentTerm(), At: time.Now().Add(ahead),
 				}})
 				w.settles("lb2", 10*time.Second)
-				if s := w.nodes["lb2"].Status().Last().Stages; s.Total() < 2*time.Second || s.Total() > 10*time.Second {
+				if s := w.nodes["lb2"].Status().LastMove().Stages; s.Total() < 2*time.Second || s.Total() > 10*time.Second {
 					t.Errorf("the move took %+v, want two seconds or a little more", s)
 				}
 			})
@@ -82,7 +82,7 @@ func TestArrivalIsMonotonic(t *testing.T) {
 	}
 	m := applier{fsm.New(), &Node{log: hclog.NewNullLogger(), seen: ticket.NewStoreTimes("boot")}}
 	m.Apply(&raft.Log{Index: 1, Term: 1, Data: data})
-	if at := m.State().Transitions[0].Arrived; !strings.Contains(at.String(), " m=") {
+	if at := m.State().Transitions[0].ReceivedAt; !strings.Contains(at.String(), " m=") {
 		t.Errorf("it arrived at %v by the clock on the wall alone", at)
 	}
 }

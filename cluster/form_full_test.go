@@ -36,7 +36,7 @@ func TestFormingWaitsForTheAddress(t *testing.T) {
 				}
 				time.Sleep(10 * time.Minute)
 				lb1 := w.nodes["lb1"]
-				if s := lb1.Status(); len(s.Members) > 0 || !s.Held || s.Awaited != "the address to be free: it is with old1" {
+				if s := lb1.Status(); len(s.Members) > 0 || !s.BlockedByHolder || s.Awaited != "the address to be free: it is with old1" {
 					t.Errorf("%d members, waits for %q", len(s.Members), s.Awaited)
 				}
 				if n := asked.Load(); n > 21 {

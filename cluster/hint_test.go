@@ -42,7 +42,7 @@ func TestSimDriftIsRepaired(t *testing.T) {
 					time.Sleep(6*time.Minute + time.Duration(i)*4370*time.Millisecond)
 					worst = max(worst, w.repaired([]string{"lb2", "elsewhere"}[i%2], time.Minute))
 					time.Sleep(time.Second)
-					last := w.nodes["lb1"].Status().Last()
+					last := w.nodes["lb1"].Status().LastMove()
 					if last.Stages.Detect <= hintPatience+10*time.Millisecond {
 						told++
 					}

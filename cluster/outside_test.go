@@ -29,8 +29,8 @@ func TestCutOffHolderLosesTheAddress(t *testing.T) {
 					t.Errorf("writes: %+v", more)
 				}
 				s := w.leader().Status()
-				if s.Last().Code != fsm.ReasonCutOff || s.Health != view.HealthWarning || !hasProblem(s, view.PubliclyUnreachable) {
-					t.Errorf("last move %+v, problems %+v", s.Last(), s.Problems)
+				if s.LastMove().Code != fsm.ReasonCutOff || s.Health != view.HealthWarning || !hasProblem(s, view.PubliclyUnreachable) {
+					t.Errorf("last move %+v, problems %+v", s.LastMove(), s.Problems)
 				}
 				if _, err := w.leader().Transfer(t.Context(), "lb1", netip.Addr{}); err == nil || !strings.Contains(err.Error(), "clients would not reach lb1") {
 					t.Errorf("a transfer to lb1: %v", err)
@@ -47,7 +47,7 @@ func TestOneTrialThenRed(t *testing.T) {
 		w.settles("lb3", 9*time.Second)
 		for range 25 {
 			w.stays(time.Second)
-			if s := w.leader().Status(); s.Health != view.HealthDegraded || s.Unsettled() == 0 {
+			if s := w.leader().Status(); s.Health != view.HealthDegraded || s.CountUnsettled() == 0 {
 				t.Fatalf("not red: %+v", s.Problems)
 			}
 		}

@@ -45,7 +45,7 @@ func TestPauseLeavesTheAddress(t *testing.T) {
 		w.settles("lb1", 50*time.Millisecond)
 		w.resume() // again
 		time.Sleep(time.Second)
-		if last := lb1.Status().Last(); last.Reason != "the address had been moved away" {
+		if last := lb1.Status().LastMove(); last.Reason != "the address had been moved away" {
 			t.Errorf("%+v", last)
 		}
 		w.stays(time.Minute)
@@ -78,7 +78,7 @@ func TestPauseOutlivesLeadersAndRestarts(t *testing.T) {
 		w.resume()
 		w.settles("lb2", 50*time.Millisecond)
 		time.Sleep(time.Second)
-		if last := w.nodes["lb3"].Status().Last(); last.From != "lb1" || last.To != "lb2" {
+		if last := w.nodes["lb3"].Status().LastMove(); last.From != "lb1" || last.To != "lb2" {
 			t.Errorf("%+v", last)
 		}
 		w.cloud.checkWrites(t)
@@ -94,7 +94,7 @@ func TestPauseReasons(t *testing.T) {
 		w.resume()
 		w.settles("lb2", 50*time.Millisecond)
 		time.Sleep(time.Second)
-		last := w.nodes["lb2"].Status().Last()
+		last := w.nodes["lb2"].Status().LastMove()
 		if last.Reason != "lb1 is in FAULT: haproxy; lb2 takes over" {
 			t.Errorf("%+v", last)
 		}

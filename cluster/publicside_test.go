@@ -64,7 +64,7 @@ func (p *publicSide) optionsOf(name string) *outside.Options {
 	return &outside.Options{
 		Network: publicNetwork{p, name}, Settings: outside.Settings{Enabled: true},
 		Locate: func(context.Context) outside.Location {
-			return outside.Location{Arrival: map[netip.Addr]netip.Addr{testIP: testAnchor}, API: []netip.AddrPort{testAPI}}
+			return outside.Location{LocalAddrs: map[netip.Addr]netip.Addr{testIP: testAnchor}, API: []netip.AddrPort{testAPI}}
 		},
 	}
 }

@@ -48,7 +48,7 @@ func (a *address) confirmed() bool { return a.target != "" && a.member == a.targ
 // open returns the order for the address that the cloud may have carried out without an answer. One that was given up
 // counts while the address stays at its holder.
 func (a *address) open(p fsm.Placement, state fsm.State, now time.Time) fsm.Order {
-	o, open := state.Open(p.IP)
+	o, open := state.OpenOrder(p.IP)
 	if !open && a.lateUntil.After(now) && p.Member == state.Claims[p.IP].Holder {
 		return a.late
 	}
@@ -88,7 +88,7 @@ func (l *loop) pursue(p fsm.Placement, state fsm.State, mayWrite bool, now time.
 		a.target, a.member, a.failures, a.due = p.Member, "", 0, now // it may have left that member meanwhile
 	}
 	to, due := "", a.due
-	if mayWrite && fsm.Next(p.Member, a.open(p, state, now).To, false, "") == fsm.StepMove {
+	if mayWrite && fsm.NextStep(p.Member, a.open(p, state, now).To, false, "") == fsm.StepMove {
 		to = p.Member
 		if !a.confirmed() && a.failures == 0 {
 			due = now
@@ -182,7 +182,7 @@ func (l *loop) arrived(a *address, o fsm.Order, out assigner.Outcome) {
 	if out.Moved {
 		l.writeFailures = 0
 	}
-	if logged := open.To == o.To && state.Logged(open); moved && !logged {
+	if logged := open.To == o.To && state.HasLoggedMove(open); moved && !logged {
 		// Before the claim, so that a member that becomes MASTER knows why.
 		tr := o.Moved(l.replica.NameOf(o.To), out.Confirmed)
 		l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Transition: &tr})
@@ -292,9 +292,9 @@ func (l *loop) checked(a *address, o, open fsm.Order, h assigner.Holding, last a
 		h.Instance = last.To
 	}
 	at := l.replica.State().MemberWith(h.Instance).ID
-	step := fsm.Next(o.To, open.To, true, at)
+	step := fsm.NextStep(o.To, open.To, true, at)
 	if step == fsm.StepGiveUp {
-		step = fsm.Next(o.To, "", true, at)
+		step = fsm.NextStep(o.To, "", true, at)
 		l.giveUp(a, open)
 	}
 	out := assigner.Outcome{Instance: h.Instance, Confirmed: now}

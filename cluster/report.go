@@ -150,7 +150,7 @@ func (s *selfReport) change(do func(r *fsm.Report)) (r fsm.Report, changed bool)
 func (s *selfReport) setChecks(checks []fsm.Check, returning bool, detect time.Duration) (fsm.Report, bool) {
 	return s.change(func(r *fsm.Report) {
 		was := *r
-		r.Health, r.Priority = fsm.Assess(s.member.Priority, checks)
+		r.Health, r.Priority = fsm.AssessHealth(s.member.Priority, checks)
 		r.Checks, r.Service, r.Returning = slices.Clone(checks), fsm.ServiceOf(checks), returning
 		if r.Health != was.Health || r.Priority != was.Priority || r.Returning != was.Returning {
 			r.Detect = detect
@@ -248,6 +248,6 @@ func (s *selfReport) setPolicy(p Policy) (fsm.Report, bool) {
 	return s.change(func(r *fsm.Report) {
 		s.member.Priority, s.member.Preempt, s.member.PreemptDelay = p.Priority, p.Preempt, p.PreemptDelay
 		s.member.RestartGrace, s.member.MoveAfter = p.RestartGrace, p.MoveAfter
-		_, r.Priority = fsm.Assess(p.Priority, r.Checks)
+		_, r.Priority = fsm.AssessHealth(p.Priority, r.Checks)
 	})
 }

@@ -42,7 +42,7 @@ func TestStopWhileTheAddressArrives(t *testing.T) {
 			t.Errorf("the daemon of lb1 ended when the address was at droplet %d", at)
 		}
 		time.Sleep(time.Second)
-		if last := lb2.node.Status().Last(); last.From != "lb1" || last.Code != fsm.ReasonStopping {
+		if last := lb2.node.Status().LastMove(); last.From != "lb1" || last.Code != fsm.ReasonStopping {
 			t.Errorf("the move was recorded as %+v", last)
 		}
 	})

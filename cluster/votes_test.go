@@ -83,7 +83,7 @@ func TestHolderThatStopsSlowly(t *testing.T) {
 		if n := w.leader().changesOfMembers() - changes; n > 0 {
 			t.Errorf("the voters have changed %d times more while lb1 stops", n)
 		}
-		if lb1, _ := w.leader().Status().Member("lb1"); lb1.Why != fsm.ReasonStopping || lb1.Off {
+		if lb1, _ := w.leader().Status().Member("lb1"); lb1.ReasonCode != fsm.ReasonStopping || lb1.Off {
 			t.Errorf("lb1 stops, and the status says %q, off: %v", lb1.Reason, lb1.Off)
 		}
 		<-ended

@@ -85,7 +85,7 @@ func (v View) namesInUse(holders []Candidate) (names []string) {
 func (c Candidate) abilityFor(name string) Ability {
 	s := c.service()
 	switch {
-	case c.Unserved:
+	case c.PortsClosed:
 		return AbilityCannot
 	case s == nil || !c.Reachable: // The report of a member that does not answer is out of date.
 		return AbilityUnknown

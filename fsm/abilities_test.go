@@ -51,7 +51,7 @@ func TestAbilities(t *testing.T) {
 		if got != tc.want {
 			t.Errorf("%s: %s, want %s", name, got, tc.want)
 		}
-		if warned := len(Judge(v, time.Now())[0].Lacking["lb2"]) > 0; warned && got != AbilityCannot && got != AbilityBackup {
+		if warned := len(JudgeService(v, time.Now())[0].Lacking["lb2"]) > 0; warned && got != AbilityCannot && got != AbilityBackup {
 			t.Errorf("%s: %s, although there is a warning", name, got)
 		}
 	}

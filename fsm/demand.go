@@ -33,7 +33,7 @@ type Demand struct {
 	Backends []Usage `json:"backends,omitempty"`
 	// At is when the leader of that time made this Demand, by its clock.
 	At time.Time `json:"at,omitzero"`
-	Arrival
+	Receipt
 }
 
 // Usage is how much clients have used one backend, at the time of its Demand.
@@ -85,14 +85,14 @@ func (d Demand) aged(age time.Duration) map[string]Usage {
 	usages := map[string]Usage{}
 	for _, u := range d.Backends {
 		if age < demandFor-u.Idle {
-			usages[u.Name] = Usage{Name: u.Name, Size: int(math.Ceil(Decay(float64(u.Size), age))), Idle: u.Idle + age}
+			usages[u.Name] = Usage{Name: u.Name, Size: int(math.Ceil(DecaySize(float64(u.Size), age))), Idle: u.Idle + age}
 		}
 	}
 	return usages
 }
 
-// Decay returns what is left of a size after some time.
-func Decay(size float64, after time.Duration) float64 {
+// DecaySize returns what is left of a size after some time.
+func DecaySize(size float64, after time.Duration) float64 {
 	return size * math.Exp2(-after.Hours()/SizeHalfLife.Hours())
 }
 

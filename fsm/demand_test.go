@@ -24,7 +24,7 @@ func TestDemandAtRest(t *testing.T) {
 	for at := time.Duration(0); at < 4*time.Hour; at += step {
 		var reported []Backend
 		for i := range sizes {
-			sizes[i] = Decay(sizes[i], step) + float64(random.IntN(20))
+			sizes[i] = DecaySize(sizes[i], step) + float64(random.IntN(20))
 			reported = append(reported, used(fmt.Sprint("site", i), int(sizes[i])))
 		}
 		slices.SortFunc(reported, func(a, b Backend) int { return b.Size - a.Size })

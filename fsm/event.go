@@ -36,9 +36,9 @@ const (
 	EventExternalChange EventKind = "contested"
 	// EventNoneEligible: no member is eligible.
 	EventNoneEligible EventKind = "nobody_eligible"
-	// EventUnserved: clients of the address Subject get errors, because no server works behind its holder, or behind a
+	// EventClientsGetErrors: clients of the address Subject get errors, because no server works behind its holder, or behind a
 	// backend that they use.
-	EventUnserved EventKind = "unserved"
+	EventClientsGetErrors EventKind = "unserved"
 	// EventClientsCutOff: the clients of the address Subject do not reach its holder.
 	EventClientsCutOff EventKind = "clients_cut_off"
 	// EventUnreachable: the member Subject does not answer.
@@ -49,7 +49,7 @@ const (
 	// its clients get a certificate that has ended, or will soon.
 	EventDisk        EventKind = "disk"
 	EventClock       EventKind = "clock"
-	EventNames       EventKind = "dns"
+	EventDNS         EventKind = "dns"
 	EventCertificate EventKind = "certificate"
 	// EventHAProxyConfig: haproxy.cfg on the member Subject no longer fits its buoy.yaml.
 	EventHAProxyConfig EventKind = "haproxy_cfg"

@@ -16,7 +16,7 @@ type Excuse struct {
 	// Failure is the zero one in the command that ends an Excuse.
 	Failure Failure   `json:"failure,omitzero"`
 	At      time.Time `json:"at"`
-	Arrival
+	Receipt
 }
 
 // ExcuseFor returns the entry that must precede a transfer to the member id; none if everything works there.

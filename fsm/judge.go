@@ -33,8 +33,8 @@ type Verdict struct {
 // Red reports whether clients get errors.
 func (v Verdict) Red() bool { return v.Dead || v.NoServer || v.Stopped || len(v.Failing) > 0 }
 
-// Judge returns a Verdict for each address of v. It is pure, and weighs a standby by the same function as Place.
-func Judge(v View, now time.Time) []Verdict {
+// JudgeService returns a Verdict for each address of v. It is pure, and weighs a standby by the same function as Place.
+func JudgeService(v View, now time.Time) []Verdict {
 	p := newPlacer(v, now)
 	verdicts := make([]Verdict, len(v.Addresses))
 	for i, a := range v.Addresses {
@@ -50,7 +50,7 @@ func Judge(v View, now time.Time) []Verdict {
 		if !holder.Reachable { // its report is out of date
 			continue
 		}
-		verdict.NoServer = slices.ContainsFunc(holder.Report.Checks, func(c Check) bool { return c.Unserved })
+		verdict.NoServer = slices.ContainsFunc(holder.Report.Checks, func(c Check) bool { return c.AllServersDown })
 		p.judgeService(verdict, holder)
 		if eligible(holder) {
 			p.findAlternative(verdict, a, holder)

@@ -50,9 +50,9 @@ func Overruled(v View, a Address) string {
 	return ""
 }
 
-// Choose returns the member to which an operator's transfer of the address a goes: want, an ID, or the
+// ChooseTarget returns the member to which an operator's transfer of the address a goes: want, an ID, or the
 // best one besides the holder if want is empty. If there is none, id is empty and why gives the reason.
-func Choose(v View, a Address, want string) (id string, why Reason) {
+func ChooseTarget(v View, a Address, want string) (id string, why Reason) {
 	p := newPlacer(v, time.Time{})
 	if want == "" {
 		targets := p.targets(a)

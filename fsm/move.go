@@ -51,7 +51,7 @@ var moveCodes = map[Code]Code{
 	ReasonNoHolder:     MoveFirst,
 	ReasonStopped:      MoveStopped,
 	ReasonUnreachable:  MoveUnreachable,
-	ReasonUnserved:     ReasonFault,
+	ReasonPortsClosed:  ReasonFault,
 	ReasonServesBetter: ReasonDegraded,
 }
 

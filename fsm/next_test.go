@@ -15,12 +15,12 @@ func TestNext(t *testing.T) {
 		{"belongs elsewhere by now", "lb2", "", false, "", StepMove},
 		{"the order is still right", "lb2", "lb2", false, "", StepMove},
 		{"the order is still right, and was carried out", "lb2", "lb2", true, "lb2", StepRest},
-		{"the order has lost its reason", "lb1", "lb2", false, "", StepAsk},
+		{"the order has lost its reason", "lb1", "lb2", false, "", StepVerify},
 		{"it was carried out", "lb1", "lb2", true, "lb2", StepAdopt},
 		{"it was not", "lb1", "lb2", true, "lb1", StepGiveUp},
 		{"it was not, and the address is outside", "lb1", "lb2", true, "", StepGiveUp},
 	} {
-		if got := Next(c.target, c.open, c.asked, c.at); got != c.want {
+		if got := NextStep(c.target, c.open, c.asked, c.at); got != c.want {
 			t.Errorf("%s: step %d; want %d", c.name, got, c.want)
 		}
 	}

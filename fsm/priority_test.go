@@ -31,7 +31,7 @@ func TestAssess(t *testing.T) {
 		"owner in fault":             {255, []Check{fault}, HealthFault, 255},
 		"passing, whatever Fault":    {100, []Check{{Known: true, OK: true, Fault: true}}, HealthOK, 100},
 	} {
-		if health, priority := Assess(c.base, c.checks); health != c.health || priority != c.priority {
+		if health, priority := AssessHealth(c.base, c.checks); health != c.health || priority != c.priority {
 			t.Errorf("%s: %s %d, want %s %d", name, health, priority, c.health, c.priority)
 		}
 	}

@@ -2,46 +2,46 @@ package fsm
 
 import "time"
 
-// Arrival is when a log entry arrived here, by this machine's monotonic clock. It is never stored, so it is zero if the
+// Receipt is when a log entry arrived here, by this machine's monotonic clock. It is never stored, so it is zero if the
 // entry is older than this process or came with a snapshot.
 //
 // The times in the log come from the wall clocks of other machines, and are for people. To know how long ago something
 // happened, count from its Arrival.
-type Arrival struct {
-	Arrived time.Time `json:"-"`
+type Receipt struct {
+	ReceivedAt time.Time `json:"-"`
 }
 
 // age returns how long ago something happened. at is its time in the log, which counts only if the Arrival is zero. If
 // at is in the future, a clock is or was wrong. The age is then the distance to at, so that no member waits for it.
-func (a Arrival) age(at, now time.Time) time.Duration {
-	if a.Arrived.IsZero() {
+func (a Receipt) age(at, now time.Time) time.Duration {
+	if a.ReceivedAt.IsZero() {
 		return now.Sub(at).Abs()
 	}
-	return now.Sub(a.Arrived)
+	return now.Sub(a.ReceivedAt)
 }
 
 // arrive sets the Arrival of what c stores.
 func (c Command) arrive(at time.Time) {
-	a := Arrival{at}
+	a := Receipt{at}
 	switch {
 	case c.Drain != nil:
-		c.Drain.Arrival = a
+		c.Drain.Receipt = a
 	case c.Refusal != nil:
-		c.Refusal.Arrival = a
+		c.Refusal.Receipt = a
 	case c.Demand != nil:
-		c.Demand.Arrival = a
+		c.Demand.Receipt = a
 	case c.FailedTrial != nil:
-		c.FailedTrial.Arrival = a
+		c.FailedTrial.Receipt = a
 	case c.Excuse != nil:
-		c.Excuse.Arrival = a
+		c.Excuse.Receipt = a
 	case c.Transition != nil:
-		c.Transition.Arrival = a
+		c.Transition.Receipt = a
 	case c.Handover != nil:
-		c.Handover.Arrival = a
+		c.Handover.Receipt = a
 	case c.Ticket != nil && c.Ticket.Order != nil:
-		c.Ticket.Order.Arrival = a
+		c.Ticket.Order.Receipt = a
 	case c.Release != nil && c.Release.Order != nil:
-		c.Release.Order.Arrival = a
+		c.Release.Order.Receipt = a
 	}
 }
 
@@ -65,11 +65,11 @@ func (r Refusal) Counts(now time.Time) bool { return r.age(r.Until.Add(-RefusedF
 // ByOurClock returns o with At and Accepted by this machine's clock, if the Arrival is known.
 func (o Order) ByOurClock() Order {
 	switch {
-	case o.Arrived.IsZero() || o.At.IsZero():
+	case o.ReceivedAt.IsZero() || o.At.IsZero():
 	case o.Accepted.IsZero():
-		o.At = o.Arrived
+		o.At = o.ReceivedAt
 	default:
-		o.At, o.Accepted = o.Arrived.Add(o.At.Sub(o.Accepted)), o.Arrived
+		o.At, o.Accepted = o.ReceivedAt.Add(o.At.Sub(o.Accepted)), o.ReceivedAt
 	}
 	return o
 }

@@ -51,7 +51,7 @@ func TestArrival(t *testing.T) {
 // TestOrderByOurClock: the times of another clock keep their distance.
 func TestOrderByOurClock(t *testing.T) {
 	theirs, ours := time.Now().Add(-2*time.Hour), time.Now()
-	o := Order{At: theirs, Arrival: Arrival{ours}}
+	o := Order{At: theirs, Receipt: Receipt{ours}}
 	if got := o.ByOurClock(); !got.At.Equal(ours) || !got.Accepted.IsZero() {
 		t.Errorf("ordered at %v, accepted at %v; want %v and never", got.At, got.Accepted, ours)
 	}

@@ -23,7 +23,7 @@ func reportService(check *Check, state string, options map[string]string) *Servi
 	weight, _ := strconv.Atoi(cmp.Or(options["soft_weight"], "-20"))
 	s := &Service{SoftWeight: weight, Stopped: state == "stopped", Overdue: state == "overdue", Empty: state == "empty"}
 	if nothing := state == "nothing" || options["older"] == "nothing"; nothing || state == "monitor" {
-		check.OK, check.Warn, check.Weight, check.NoServer, check.Unserved = false, true, weight, nothing, nothing
+		check.OK, check.Warn, check.Weight, check.NoServer, check.AllServersDown = false, true, weight, nothing, nothing
 		s.Lowered, s.MonitorFails = true, state == "monitor"
 	}
 	if state == "older" || options["older"] != "" {
@@ -95,7 +95,7 @@ func (s *scenario) backendCommand(words []string, options map[string]string) (an
 	case "record":
 		s.commit(BackendEntries(s.view(), s.time(0)))
 	case "status":
-		return describeVerdict(Judge(s.view(), s.time(0))[0]), nil
+		return describeVerdict(JudgeService(s.view(), s.time(0))[0]), nil
 	}
 	return "", nil
 }

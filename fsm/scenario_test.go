@@ -195,7 +195,7 @@ func (s *scenario) command(words, args []string, options map[string]string) (ans
 		return "", s.cluster(words[1:])
 	case "addresses":
 		s.v.Addresses, s.v.Spread = nil, args[1] == "spread"
-		s.v.Most, _ = strconv.Atoi(options["most"])
+		s.v.MaxPerInstance, _ = strconv.Atoi(options["most"])
 		for ip := range strings.SplitSeq(args[0], ",") {
 			s.v.Addresses = append(s.v.Addresses, Address{IP: netip.MustParseAddr(ip)})
 		}
@@ -213,9 +213,9 @@ func (s *scenario) command(words, args []string, options map[string]string) (ans
 	case "down", "stopped":
 		c.Reachable, c.Stopped = false, words[0] == "stopped"
 	case "up":
-		c.Reachable, c.CaughtUp, c.Voter, c.Stopped, c.Unserved = true, true, true, false, false
+		c.Reachable, c.CaughtUp, c.Voter, c.Stopped, c.PortsClosed = true, true, true, false, false
 	case "unserved":
-		c.Unserved = true
+		c.PortsClosed = true
 	case "lag":
 		c.CaughtUp = false
 	case "joining":
@@ -245,20 +245,20 @@ func (s *scenario) command(words, args []string, options map[string]string) (ans
 	case "demand", "trial", "record", "excuse", "status":
 		return s.backendCommand(words, options)
 	case "transfer":
-		id, why := Choose(s.view(), s.judged(a.IP), args[0])
+		id, why := ChooseTarget(s.view(), s.judged(a.IP), args[0])
 		s.shown[why.Code] = true
 		return fmt.Sprintf("transfer to %q (%s)\n", id, why), nil
 	case "next":
 		at, asked := options["at"]
 		target := Place(s.view(), s.time(0))[0].Member
-		return fmt.Sprintf("%s: %s\n", target, steps[Next(target, options["open"], asked, at)]), nil
+		return fmt.Sprintf("%s: %s\n", target, steps[NextStep(target, options["open"], asked, at)]), nil
 	default:
 		return s.outsideCommand(words[0], args, options)
 	}
 	return "", err
 }
 
-var steps = map[Step]string{StepRest: "rest", StepAsk: "ask the cloud", StepMove: "move", StepAdopt: "adopt the order", StepGiveUp: "give the order up"}
+var steps = map[Step]string{StepRest: "rest", StepVerify: "ask the cloud", StepMove: "move", StepAdopt: "adopt the order", StepGiveUp: "give the order up"}
 
 // address returns the address ip, or the first one.
 func (s *scenario) address(ip string) *Address {
@@ -331,7 +331,7 @@ func report(m Member, state string, options map[string]string) *Report {
 		checks = append(checks, Check{Name: "bonus", Known: true, OK: true, Weight: weight})
 	}
 	r := &Report{Member: m.ID, Boot: "boot", Checks: checks, Service: service, ClaimFault: strings.ReplaceAll(options["fault"], "_", " "), CanHold: state == "canhold", Bridged: state == "bridged", Returning: state == "returning", State: Activity(options["state"])}
-	r.Health, r.Priority = Assess(m.Priority, r.Checks)
+	r.Health, r.Priority = AssessHealth(m.Priority, r.Checks)
 	return r
 }
 

@@ -69,7 +69,7 @@ type Drain struct {
 	Since time.Time `json:"since"`
 	// Until is when the drain ends by itself; zero means when an operator undrains the member.
 	Until time.Time `json:"until,omitzero"`
-	Arrival
+	Receipt
 }
 
 // ExpiredDrains returns the commands that end the expired drains, and when the next one expires; zero if none does.
@@ -111,7 +111,7 @@ type Refusal struct {
 	IP     netip.Addr `json:"ip"`
 	Member string     `json:"member"`
 	Until  time.Time  `json:"until"`
-	Arrival
+	Receipt
 }
 
 // Order is the decision to move a floating IP to a member, with the data for the history.
@@ -141,7 +141,7 @@ type Order struct {
 	Accepted time.Time `json:"accepted,omitzero"`
 	// Refused is set in the release of a ticket if the cloud refused the order.
 	Refused bool `json:"refused,omitempty"`
-	Arrival
+	Receipt
 }
 
 // Ticket is the right to write to the cloud; State keeps the newest one. A ticket is void, and not
@@ -185,7 +185,7 @@ type Handover struct {
 	Failure Failure       `json:"failure,omitzero"`
 	Detect  time.Duration `json:"detect,omitempty"`
 	Elect   time.Duration `json:"elect,omitempty"`
-	Arrival
+	Receipt
 }
 
 // Transition is one past move of a floating IP, with its reason and the duration of its stages.
@@ -200,7 +200,7 @@ type Transition struct {
 	Stages Stages     `json:"stages"`
 	// Failure is as in Order.
 	Failure Failure `json:"failure,omitzero"`
-	Arrival
+	Receipt
 }
 
 // Stages holds how long each stage of a move took.

@@ -82,7 +82,7 @@ func (f Failure) remainingAt(r *Report) Failure {
 type FailedTrial struct {
 	Failure Failure   `json:"failure"`
 	At      time.Time `json:"at"`
-	Arrival
+	Receipt
 }
 
 // Current returns the Failure for as long as it moves nothing, and then the zero one.

@@ -155,7 +155,7 @@ func (c Candidate) withSoftWeight() Candidate {
 	r := *c.Report
 	r.Health = HealthDegraded
 	if !r.Service.Lowered {
-		_, r.Priority = Assess(c.Member.Priority+r.Service.SoftWeight, r.Checks)
+		_, r.Priority = AssessHealth(c.Member.Priority+r.Service.SoftWeight, r.Checks)
 	}
 	c.Report = &r
 	return c

@@ -166,7 +166,7 @@ func TestMonitorRule(t *testing.T) {
 			s := o.becomes("degraded", func(s Status) bool {
 				return s.Warn && slices.Equal(s.Missing, test.missing)
 			})
-			if s.Weight != -20 || !s.Service.MonitorFails || s.Unserved || s.NoServer != (test.missing != nil) {
+			if s.Weight != -20 || !s.Service.MonitorFails || s.AllServersDown || s.NoServer != (test.missing != nil) {
 				t.Errorf("%+v", s)
 			}
 		})

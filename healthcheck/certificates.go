@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// PID returns the process ID of the HAProxy with this statistics socket; 0 if it does not answer. tcp says that it has a
+// QueryPID returns the process ID of the HAProxy with this statistics socket; 0 if it does not answer. tcp says that it has a
 // frontend in TCP mode.
-func PID(ctx context.Context, socket string) (id int, tcp bool) {
+func QueryPID(ctx context.Context, socket string) (id int, tcp bool) {
 	in, _ := askInfo(ctx, socket, showFrontends)
 	return in.pid, in.frontends.TCP
 }

@@ -128,8 +128,8 @@ type Status struct {
 
 	Warn bool // a soft condition has lasted SoftDelay, with or without a weight
 
-	NoServer bool // the latest Result has found no server that is known to work
-	Unserved bool // clients get errors: for unservedDelay, the balancer has had no usable server
+	NoServer       bool // the latest Result has found no server that is known to work
+	AllServersDown bool // clients get errors: for unservedDelay, the balancer has had no usable server
 
 	Missing      []string     // as in the latest Result
 	MissingTotal int          // likewise

@@ -194,7 +194,7 @@ func (t tracker) judge(now time.Time) Status {
 	pass, w := t.passing(), t.spec.Weight
 	s := t.status
 	s.Known, s.OK, s.Weight = true, pass != t.spec.Reverse, 0
-	s.Unserved = t.soft.cause == fsm.CauseNoBackends && now.Sub(t.soft.since) >= unservedDelay
+	s.AllServersDown = t.soft.cause == fsm.CauseNoBackends && now.Sub(t.soft.since) >= unservedDelay
 	s.Fault = w == 0 && !s.OK
 	if pass == (w > 0) {
 		s.Weight = w

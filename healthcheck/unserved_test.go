@@ -32,7 +32,7 @@ func TestUnserved(t *testing.T) {
 		for end := at.Add(tc.lasting); !at.After(end); {
 			see(tc.then)
 		}
-		if got := tr.status.Unserved; got != tc.want {
+		if got := tr.status.AllServersDown; got != tc.want {
 			t.Errorf("%s: %v, want %v", name, got, tc.want)
 		}
 	}

@@ -77,7 +77,7 @@ func New(o Options, k clouds.Cloud) (*Cloud, error) {
 	if err != nil {
 		return nil, err
 	}
-	reads := rate.NewLimiter(rate.Limit(k.Reads), 10*k.Reads)
+	reads := rate.NewLimiter(rate.Limit(k.ReadsPerSecond), 10*k.ReadsPerSecond)
 	t := newTransport(o, token, reads)
 	t.rights = k.Rights
 	c := &Cloud{

@@ -54,7 +54,7 @@ func TestDeadNameserver(t *testing.T) {
 
 func newCloud(t *testing.T, log hclog.Logger) *Cloud {
 	t.Helper()
-	c, err := New(Options{Token: "secret", Logger: log}, clouds.Cloud{APIURL: "https://cloud.example/", MetadataURL: "http://169.254.169.254/", Reads: 1})
+	c, err := New(Options{Token: "secret", Logger: log}, clouds.Cloud{APIURL: "https://cloud.example/", MetadataURL: "http://169.254.169.254/", ReadsPerSecond: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -91,9 +91,9 @@ func (p *Provider) Hint(ctx context.Context) (ips []netip.Addr, err error) {
 	return ips, nil
 }
 
-// ArrivalAddress returns the local address at which the packets for ip arrive. For IPv6 that is ip itself, for IPv4 the
+// LocalAddr returns the local address at which the packets for ip arrive. For IPv6 that is ip itself, for IPv4 the
 // droplet's anchor address. A droplet made from a custom image has no anchor: there it is the public address.
-func (p *Provider) ArrivalAddress(ctx context.Context, ip netip.Addr) (local netip.Addr, anchor bool, err error) {
+func (p *Provider) LocalAddr(ctx context.Context, ip netip.Addr) (local netip.Addr, anchor bool, err error) {
 	if ip = canonical(ip); ip.Is6() {
 		return ip, false, nil
 	}

@@ -80,7 +80,7 @@ func (w *Watcher) listClients(look *clientLook, ip netip.Addr) {
 	if look.seen {
 		return
 	}
-	arrival, located := w.location.Load().Arrival[ip]
+	arrival, located := w.location.Load().LocalAddrs[ip]
 	if !located {
 		return
 	}
@@ -104,7 +104,7 @@ func (w *Watcher) concludeLook(look *clientLook, ip netip.Addr, now time.Time) {
 		return // This member's own probes may yet show that the fault is the prober's, or that the standbys have it too.
 	case look.seen:
 		look.visits = fsm.VisitsSeen
-	case now.Sub(look.since) >= quietTime && !w.clientsWait(w.location.Load().Arrival[ip], look.ports):
+	case now.Sub(look.since) >= quietTime && !w.clientsWait(w.location.Load().LocalAddrs[ip], look.ports):
 		look.visits = fsm.VisitsNone
 	}
 }

@@ -61,7 +61,7 @@ func (w *Watcher) findFault(ip netip.Addr, h *kernelHistory) string {
 	if programAdds && w.holderOf(ip) != w.cluster.Self {
 		h.hadAddress, h.hadRoute = false, false // The program may remove what it has added.
 	}
-	arrival, known := w.location.Load().Arrival[ip]
+	arrival, known := w.location.Load().LocalAddrs[ip]
 	var sender netip.Addr // of the answers to clients. It may select another routing table.
 	if known && w.carrying != CarriedByBuoy {
 		route, err := w.network.Route(netip.Addr{}, arrival)

@@ -39,7 +39,7 @@ func (k *fakeKernel) Route(_, to netip.Addr) (network.Route, error) {
 func kernelWatcher(k *fakeKernel, o Options, ip netip.Addr, holder string) *Watcher {
 	o.Network = k
 	w := New(o, Cluster{Self: "lb1"})
-	w.location.Store(&Location{Arrival: map[netip.Addr]netip.Addr{ip: anchor}})
+	w.location.Store(&Location{LocalAddrs: map[netip.Addr]netip.Addr{ip: anchor}})
 	w.addresses = []netip.Addr{ip}
 	w.state.Claims = map[netip.Addr]fsm.Holding{ip: {Holder: holder}}
 	w.state.Reports = map[string]fsm.Report{holder: {Health: fsm.HealthOK}}

@@ -17,8 +17,8 @@ const (
 
 // Location is what only the metadata service, the configuration or DNS can say about a machine. Each part may be missing.
 type Location struct {
-	// Arrival has, for each floating IP, the address of this machine at which its packets arrive.
-	Arrival map[netip.Addr]netip.Addr
+	// LocalAddrs has, for each floating IP, the address of this machine at which its packets arrive.
+	LocalAddrs map[netip.Addr]netip.Addr
 	// Public are the machine's own addresses on the clients' side. Without them, the default route shows such an address.
 	Public []netip.Addr
 	// API are the addresses of the cloud's API. There are none without a cloud, or if the API is reached through a proxy.
@@ -43,7 +43,7 @@ func (w *Watcher) keepLocated(ctx context.Context) {
 			w.updateLocation(ctx)
 		}
 		pause := locateInterval
-		if len(w.location.Load().Arrival) == 0 {
+		if len(w.location.Load().LocalAddrs) == 0 {
 			pause = locateRetry
 		}
 		if clock.Sleep(ctx, pause) != nil {
@@ -57,8 +57,8 @@ func (w *Watcher) updateLocation(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
 	next, last := w.locate(ctx), w.location.Load()
-	if len(next.Arrival) == 0 {
-		next.Arrival = last.Arrival
+	if len(next.LocalAddrs) == 0 {
+		next.LocalAddrs = last.LocalAddrs
 	}
 	if len(next.Public) == 0 {
 		next.Public = last.Public
@@ -67,7 +67,7 @@ func (w *Watcher) updateLocation(ctx context.Context) {
 		next.API = last.API
 	}
 	w.location.Store(&next)
-	if len(last.Arrival) == 0 && len(next.Arrival) > 0 {
+	if len(last.LocalAddrs) == 0 && len(next.LocalAddrs) > 0 {
 		w.LogChanged() // The other members wait for this machine's address.
 	}
 }

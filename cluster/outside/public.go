@@ -31,7 +31,7 @@ func (w *Watcher) describeSelf(facts *fsm.Outside) {
 		addClosed(ip, ip)
 	}
 	for _, ip := range w.addresses {
-		if arrival, known := w.location.Load().Arrival[ip]; known {
+		if arrival, known := w.location.Load().LocalAddrs[ip]; known {
 			addClosed(ip, arrival)
 		}
 	}
@@ -51,12 +51,12 @@ func (w *Watcher) findPublicAddress(ip netip.Addr) netip.Addr {
 			return named
 		}
 	}
-	if len(location.Arrival) == 0 || before.IsValid() && w.isLocal(before) {
+	if len(location.LocalAddrs) == 0 || before.IsValid() && w.isLocal(before) {
 		return before
 	}
 	// The route may start at an anchor address or a floating IP, which is not the machine's own.
 	route, _ := w.network.Route(netip.Addr{}, anyClientOf(ip))
-	for floating, arrival := range location.Arrival {
+	for floating, arrival := range location.LocalAddrs {
 		if route.Source == floating || route.Source == arrival {
 			return before
 		}

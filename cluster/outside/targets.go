@@ -67,7 +67,7 @@ func (w *Watcher) floatingIPTargets(ip netip.Addr, now time.Time) (targets []tar
 		})
 	}
 	location := w.location.Load()
-	switch arrival, known := location.Arrival[ip]; {
+	switch arrival, known := location.LocalAddrs[ip]; {
 	case holder == w.cluster.Self && known && len(location.apiFor(ip)) > 0:
 		add(fsm.ProbeAPIFromFloatingIP, 0, arrival)
 	case holder != w.cluster.Self && !w.isLocal(ip): // A machine that carries the address would answer itself.

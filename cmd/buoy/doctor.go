@@ -33,9 +33,9 @@ configuration is wrong.`,
 			if err != nil {
 				return err
 			}
-			doctor.TakeProxy(cmd.Context(), g.config)
+			doctor.UseDaemonProxy(cmd.Context(), g.config)
 			n := doctor.Node{Path: g.config, Config: cfg, Version: version, AsRoot: doctor.ExamineAsRoot(cmd.Context(), cfg)}
-			n.User, err = doctor.Become(g.config, cfg.Node.DataDir)
+			n.User, err = doctor.BecomeDaemonUser(g.config, cfg.Node.DataDir)
 			if err != nil {
 				return &usageError{cmd.CommandPath(), err}
 			}

@@ -27,8 +27,8 @@ type acme struct{ *cloudhttp.Cloud }
 func acmeMain() {
 	clouds.All = append(clouds.All, clouds.Cloud{
 		Name: "acme", Title: "Acme", Noun: "box", IDKey: "box_id",
-		APIURL: "https://api.acme.example/", Reads: 50, TokenFile: "acme-token", Rights: "for addresses",
-		MetadataURL: "http://169.254.169.254/", IDPath: "box", Most: 1, Programs: []string{"acmectl"},
+		APIURL: "https://api.acme.example/", ReadsPerSecond: 50, TokenFile: "acme-token", Rights: "for addresses",
+		MetadataURL: "http://169.254.169.254/", IDPath: "box", MaxPerInstance: 1, Programs: []string{"acmectl"},
 	})
 	wiring.Clouds["acme"] = func(o cloudhttp.Options) (assigner.Provider, error) {
 		c, err := cloudhttp.New(o, clouds.Of("acme"))
@@ -61,8 +61,8 @@ func (p acme) Claim(ctx context.Context, ip netip.Addr, instance string, check f
 
 func (acme) Pending(context.Context, netip.Addr, string) (bool, error) { return false, nil }
 
-// ArrivalAddress makes packets arrive at the address of the test's service.
-func (acme) ArrivalAddress(context.Context, netip.Addr) (local netip.Addr, anchor bool, err error) {
+// LocalAddr makes packets arrive at the address of the test's service.
+func (acme) LocalAddr(context.Context, netip.Addr) (local netip.Addr, anchor bool, err error) {
 	return netip.MustParseAddr("127.0.0.1"), false, nil
 }
 

@@ -161,7 +161,7 @@ func (o *probeCommand) locate(ctx context.Context) (here probe.Machine, err erro
 	if err != nil {
 		return here, err
 	}
-	arrival, err := wiring.Arrival(ctx, c)
+	arrival, err := wiring.LocalAddrs(ctx, c)
 	if err != nil {
 		return here, err
 	}

@@ -82,7 +82,7 @@ func (b *backendHistory) update(d backendDetails, pid int, now time.Time) {
 	if pid == b.pid && b.details.condition() == working && d.condition() == unproven {
 		b.shakySince = now
 	}
-	b.size = fsm.Decay(b.size, now.Sub(b.readAt)) + float64(t.answers)
+	b.size = fsm.DecaySize(b.size, now.Sub(b.readAt)) + float64(t.answers)
 	b.line, b.details, b.readAt, b.pid = d.line, d, now, pid
 	b.noteTraffic(t, now)
 	b.noteCondition(t, now)
@@ -201,7 +201,7 @@ func (b *backendHistory) sizeAt(now time.Time) int {
 	if !within(provenFor, b.answeredAt, now) {
 		return 0
 	}
-	return int(math.Ceil(fsm.Decay(b.size, now.Sub(b.readAt))))
+	return int(math.Ceil(fsm.DecaySize(b.size, now.Sub(b.readAt))))
 }
 
 // facts returns what the last reading has shown.

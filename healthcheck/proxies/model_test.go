@@ -67,10 +67,10 @@ func (b *balancer) candidate() fsm.Candidate {
 		b.noneSince = b.now
 	}
 	if b.now.Sub(b.noneSince) > fsm.BrokenAfter {
-		check.OK, check.Warn, check.Unserved, check.Weight, service.Lowered = false, true, servers.None(), -20, true
+		check.OK, check.Warn, check.AllServersDown, check.Weight, service.Lowered = false, true, servers.None(), -20, true
 	}
 	r := &fsm.Report{Checks: []fsm.Check{check}, Service: &service}
-	r.Health, r.Priority = fsm.Assess(b.member.Priority, r.Checks)
+	r.Health, r.Priority = fsm.AssessHealth(b.member.Priority, r.Checks)
 	return fsm.Candidate{Member: b.member, Report: r, Voter: true, Reachable: true, CaughtUp: true}
 }
 
@@ -217,7 +217,7 @@ func (w *world) localFaults() {
 		all += rate
 	}
 	complete := slices.ContainsFunc(w.balancers, func(b *balancer) bool { return w.answered(b) == all })
-	verdict := fsm.Judge(w.view(), w.now())[0]
+	verdict := fsm.JudgeService(w.view(), w.now())[0]
 	shut := slices.ContainsFunc(w.sites, func(site string) bool { return w.holder.backend(site).maintenance })
 	explained := verdict.Red() && verdict.Reason.Code == fsm.ReasonFailedTrial || shut && len(verdict.Errors) > 0
 	if w.answered(w.holder) == 0 && complete && !explained {

@@ -105,7 +105,7 @@ buoy_state{cluster="web",node="lb1",state="WITNESS"} 0
 // TestMetricsWhileClientsGetErrors: they agree with the status.
 func TestMetricsWhileClientsGetErrors(t *testing.T) {
 	s := threeNodes()
-	s.Members[0].Unserved = true
+	s.Members[0].ClientsFail = true
 	shows(t, scrape(t, api.NewMetrics("web", "lb1"), s), `
 # HELP buoy_address_held Whether a member that can serve has the floating IP, according to the cloud's last answer.
 # TYPE buoy_address_held gauge

@@ -67,7 +67,7 @@ func (m sink) view(s view.Status) {
 		m.flag("member_drained", "Whether an operator has taken a member out of service.", member.Drain != nil, "member", member.ID)
 	}
 	if !known || leader.Self {
-		m.set("problems", "Number of problems that make buoy status exit with 1.", float64(s.Unsettled()))
+		m.set("problems", "Number of problems that make buoy status exit with 1.", float64(s.CountUnsettled()))
 		m.findings(s.Problems)
 	}
 	if leader.Self {

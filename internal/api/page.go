@@ -29,7 +29,7 @@ var (
 		"script": func() template.HTML { return template.HTML("<script>" + pageJS + "</script>") },
 		"ago":    view.Ago, "duration": view.FormatMillis,
 		"clock":   func(t time.Time) string { return t.Local().Format(time.DateTime) },
-		"verdict": view.Verdict, "whole": whole, "commands": markCommands, "failed": listFailedChecks,
+		"verdict": view.HealthLabel, "whole": whole, "commands": markCommands, "failed": listFailedChecks,
 		"age": func(now, t time.Time) int { return int(max(now.Sub(t), 0).Seconds()) },
 	}).Parse(pageHTML))
 

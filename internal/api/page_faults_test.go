@@ -90,7 +90,7 @@ func TestPageFoldsRawErrors(t *testing.T) {
 func TestPageMarksCommands(t *testing.T) {
 	states := viewtest.Faults(time.Now(), "hetzner")
 	s := states["no leader"]
-	s.Recover = "  # stop this daemon\n  buoy --config \"my file\" recover\n  # start it again"
+	s.RecoverCommands = "  # stop this daemon\n  buoy --config \"my file\" recover\n  # start it again"
 	s.Diagnose()
 	states["no systemd"] = s
 

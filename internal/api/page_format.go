@@ -22,7 +22,7 @@ func (p page) Title() string {
 		return p.Headline()
 	}
 	switch worst := p.Problems[0]; {
-	case worst.Code == view.Unserved && worst.Member != "":
+	case worst.Code == view.HolderDown && worst.Member != "":
 		return "Clients are not served on " + worst.Member
 	case worst.Code == view.NoServer && worst.Member != "":
 		return "Clients get errors on " + worst.Member

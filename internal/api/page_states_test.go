@@ -36,7 +36,7 @@ func pageStates(now time.Time) map[string]view.Status {
 	s := healthy()
 	s.Raft.Leader, s.Next, s.Raft.Tolerates = "", nil, 0
 	s.Addresses[0].State, s.Addresses[0].VerifiedAt = view.AddressUnverified, nil
-	s.Members[0].State, s.Members[1].State, s.Members[0].Unserved = view.StateUnreachable, view.StateUnreachable, true
+	s.Members[0].State, s.Members[1].State, s.Members[0].ClientsFail = view.StateUnreachable, view.StateUnreachable, true
 	states["no leader"] = s
 
 	s.Raft.LastContactMS = new(int64(900))

@@ -88,7 +88,7 @@ func (id Identity) summary(a alert) string {
 		return either("something else keeps moving "+e.Subject+" away", e.Subject+" is no longer being moved away")
 	case fsm.EventNoneEligible:
 		return either("no member can hold the address", "a member can hold the address again")
-	case fsm.EventUnserved:
+	case fsm.EventClientsGetErrors:
 		return either("clients of "+e.Subject+" get errors", e.Subject+" is served again")
 	case fsm.EventClientsCutOff:
 		return either("clients do not reach "+e.Subject, "clients reach "+e.Subject+" again")
@@ -100,7 +100,7 @@ func (id Identity) summary(a alert) string {
 		return "the disk of " + e.Subject + either(" is full", " has space again")
 	case fsm.EventClock:
 		return "the clock of " + e.Subject + either(" is wrong", " is right again")
-	case fsm.EventNames:
+	case fsm.EventDNS:
 		return e.Subject + either(" cannot resolve names", " can resolve names again")
 	case fsm.EventCertificate:
 		return "a certificate on " + e.Subject + either(" expires soon, or has expired", " has been renewed")

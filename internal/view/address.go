@@ -136,8 +136,8 @@ func (s Status) Moves() []Transition {
 	return moves
 }
 
-// Last returns the newest move of an address; nil before the first.
-func (s Status) Last() *fsm.Transition {
+// LastMove returns the newest move of an address; nil before the first.
+func (s Status) LastMove() *fsm.Transition {
 	if len(s.History) == 0 {
 		return nil
 	}
@@ -149,8 +149,8 @@ func Millis(d time.Duration) float64 {
 	return math.Round(float64(d)/float64(100*time.Microsecond)) / 10
 }
 
-// Known returns t in UTC, or nil if it is zero.
-func Known(t time.Time) *time.Time {
+// TimeOrNil returns t in UTC, or nil if it is zero.
+func TimeOrNil(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
 	}

@@ -101,7 +101,7 @@ func (s Status) addAlternative(fact, remedy string, ip Address, holder Member) (
 		fact += ". " + v.Alternative + " serves them"
 	}
 	moveNow := s.transfer(ip, v.Alternative) + " moves it now"
-	unweighed := v.NoServer && !slices.ContainsFunc(holder.Report.Checks, func(c fsm.Check) bool { return c.Unserved && c.Warn })
+	unweighed := v.NoServer && !slices.ContainsFunc(holder.Report.Checks, func(c fsm.Check) bool { return c.AllServersDown && c.Warn })
 	switch code := v.Reason.Code; {
 	case s.Paused != nil: // there is a warning
 		return fact, ""
@@ -130,7 +130,7 @@ func explainPriorities(holder Member, v fsm.Verdict) (setting, advice string) {
 	if service := holder.Report.Service; service != nil {
 		weight = service.SoftWeight
 	}
-	if i := slices.IndexFunc(holder.Report.Checks, func(c fsm.Check) bool { return c.Warn && (c.Unserved || !c.OK) }); i >= 0 {
+	if i := slices.IndexFunc(holder.Report.Checks, func(c fsm.Check) bool { return c.Warn && (c.AllServersDown || !c.OK) }); i >= 0 {
 		lowering := holder.Report.Checks[i] // the holder has lowered its own priority
 		check = fmt.Sprintf("the check %s of %s", lowering.Name, holder.ID)
 		weight = cmp.Or(weight, lowering.Weight)

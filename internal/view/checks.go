@@ -80,11 +80,11 @@ func (s Status) explainsCheck(m Member, c fsm.Check) bool {
 
 // find returns the first finding about member that has this code.
 func (s Status) find(member string, code Code) (Finding, bool) {
-	i := slices.IndexFunc(s.Found, func(f Finding) bool { return f.Member == member && f.Code == code })
+	i := slices.IndexFunc(s.Findings, func(f Finding) bool { return f.Member == member && f.Code == code })
 	if i < 0 {
 		return Finding{}, false
 	}
-	return s.Found[i], true
+	return s.Findings[i], true
 }
 
 // causeOfFault returns the finding that says in plain words why the balancer of m serves nobody.

@@ -71,7 +71,7 @@ func TestCauseReplacesSymptom(t *testing.T) {
 	for i := range s.Members {
 		m := &s.Members[i]
 		failCheck(m, fsm.CauseDataPath)
-		s.Found = append(s.Found, view.Warning(view.PortsChanged, "other ports on "+m.ID, `run "sudo buoy setup"`).About(m.ID))
+		s.Findings = append(s.Findings, view.Warning(view.PortsChanged, "other ports on "+m.ID, `run "sudo buoy setup"`).About(m.ID))
 	}
 	s.Complete()
 	want := []string{"other ports on lb1. 203.0.113.10 is on lb1, and no other member can take it", "other ports on lb2", "other ports on lb3"}

@@ -23,7 +23,7 @@ const (
 	Unconfirmed   Code = "unconfirmed"     // the cloud does not confirm the holder
 	Unverifiable  Code = "unverifiable"    // the provider cannot tell the holder
 	Contested     Code = "contested"       // another client keeps moving the address away
-	Unserved      Code = "unserved"        // Member has the address, and its clients get no answer
+	HolderDown    Code = "unserved"        // Member has the address, and its clients get no answer
 	NoServer      Code = "no_server"       // Member has the address, and its clients get errors
 	ClientsCutOff Code = "clients_cut_off" // Member has the address, and its clients do not reach it
 )
@@ -70,5 +70,5 @@ const (
 	AddressMissing Code = "address_missing" // it lacks the local address at which the clients of Address arrive
 	Disk           Code = "disk"            // its disk is full
 	Clock          Code = "clock"           // its clock is wrong
-	Names          Code = "dns"             // it resolves no names
+	DNS            Code = "dns"             // it resolves no names
 )

@@ -132,8 +132,8 @@ func (s Status) NextText() string {
 	return "none: no other member is eligible now"
 }
 
-// Verdict returns the word for h above the headline.
-func Verdict(h Health) string {
+// HealthLabel returns the word for h above the headline.
+func HealthLabel(h Health) string {
 	return map[Health]string{HealthOK: "healthy", HealthWarning: "warning", HealthDegraded: "DEGRADED"}[h]
 }
 
@@ -156,7 +156,7 @@ func (s Status) Headline() string {
 	holder := s.Addresses[0].Holder
 	for _, ip := range s.Addresses {
 		if !ip.isSettled() && !s.Electing() {
-			return s.Place(ip)
+			return s.DescribePlace(ip)
 		}
 		if ip.Holder != holder { // spread, or paused
 			holder = "several members"
@@ -165,7 +165,7 @@ func (s Status) Headline() string {
 	if n := len(s.Addresses); n > 1 {
 		return fmt.Sprintf("%d addresses are on %s", n, holder)
 	}
-	return s.Place(s.Addresses[0])
+	return s.DescribePlace(s.Addresses[0])
 }
 
 // stays returns where the addresses stay without a leader.
@@ -180,13 +180,13 @@ func (s Status) stays() string {
 	return "The addresses stay where they are"
 }
 
-// Place returns which member has ip, and to which it is moving.
-func (s Status) Place(ip Address) string {
+// DescribePlace returns which member has ip, and to which it is moving.
+func (s Status) DescribePlace(ip Address) string {
 	holder, isMember := s.Member(ip.Holder)
 	switch {
 	case ip.State == AddressLost:
 		return ip.String()
-	case isMember && ip.Moving != nil && !holder.Unserved:
+	case isMember && ip.Moving != nil && !holder.ClientsFail:
 		return fmt.Sprintf("%s is moving to %s, %s serves until then", ip.IP, ip.Moving.To, holder.ID)
 	case isMember && ip.Moving != nil:
 		return fmt.Sprintf("%s is moving from %s to %s", ip.IP, holder.ID, ip.Moving.To)

@@ -41,8 +41,8 @@ func (s Status) leaderless() []Finding {
 	}
 	f := Warning(NoLeader, fmt.Sprintf("no leader: %s %s", places, until), remedy)
 	f.Health = health
-	if len(silent) > 0 && s.OpenPort != "" {
-		firewall := Warning(Unanswered, fmt.Sprintf("the firewall on %s may keep the other members from its port %s", s.Self, s.ownPort()), s.OpenPort)
+	if len(silent) > 0 && s.OpenPortRemedy != "" {
+		firewall := Warning(Unanswered, fmt.Sprintf("the firewall on %s may keep the other members from its port %s", s.Self, s.ownPort()), s.OpenPortRemedy)
 		silent = append([]Finding{firewall.About(s.Self)}, silent...)
 	}
 	return append([]Finding{f}, silent...)
@@ -68,13 +68,13 @@ func (s Status) staying() (places string, h Health) {
 			continue
 		}
 		does := "serves its clients"
-		if holder.Unserved {
+		if holder.ClientsFail {
 			h, does = HealthDegraded, "does not answer"
 			if holder.State != StateUnreachable {
 				does = "does not serve"
 			}
 		}
-		if ip.Verdict.Red() && !holder.Unserved {
+		if ip.Verdict.Red() && !holder.ClientsFail {
 			h, does = HealthDegraded, describeErrors(ip.Verdict)
 		}
 		all = append(all, fmt.Sprintf("%s stays on %s, which %s,", ip.IP, holder.ID, does))
@@ -88,7 +88,7 @@ func (s Status) staying() (places string, h Health) {
 // recovery returns how to go on if the missing members are lost for good; "" if enough members answer or are known to run.
 func (s Status) recovery() string {
 	runs := func(m Member) bool { return m.Refuses }
-	if s.Recover == "" || s.answering() >= s.Raft.Quorum || slices.ContainsFunc(s.Members, runs) {
+	if s.RecoverCommands == "" || s.answering() >= s.Raft.Quorum || slices.ContainsFunc(s.Members, runs) {
 		return ""
 	}
 	var survivors []string
@@ -101,7 +101,7 @@ func (s Status) recovery() string {
 	if len(survivors) > 0 {
 		first = " stop buoy on " + strings.Join(survivors, " and ") + ", and type here"
 	}
-	return " or, if they are gone for good, not just cut off:" + first + "\n" + s.Recover
+	return " or, if they are gone for good, not just cut off:" + first + "\n" + s.RecoverCommands
 }
 
 // leftOut returns the problem that the other members have a leader, and this node does not.
@@ -109,7 +109,7 @@ func (s Status) leftOut() Finding {
 	o := s.Others
 	fact := fmt.Sprintf("%s is cut off from its cluster, which %s leads", s.Self, o.Raft.Leader)
 	for _, ip := range o.Addresses {
-		fact += ", and " + o.Place(ip)
+		fact += ", and " + o.DescribePlace(ip)
 	}
 	leader, _ := s.Member(o.Raft.Leader)
 	there, _ := o.Member(s.Self)
@@ -135,7 +135,7 @@ func (s Status) leftOut() Finding {
 // ExplainOwnSilence rewords the leader's findings that this node does not answer. This node runs and is in contact with the
 // leader, so the packets of the others do not arrive here. own is the view of this node.
 func (s *Status) ExplainOwnSilence(own Status) {
-	s.Node, s.OpenPort = own.Node, own.OpenPort
+	s.Node, s.OpenPortRemedy = own.Node, own.OpenPortRemedy
 	problems := slices.Clone(s.Problems)
 	for i, f := range problems {
 		if s.missesSelf(f) {
@@ -170,8 +170,8 @@ func (s Status) unreachedHere() string {
 
 // openOwnPort returns what to do if the others cannot reach this node.
 func (s Status) openOwnPort() string {
-	if s.OpenPort != "" {
-		return s.OpenPort
+	if s.OpenPortRemedy != "" {
+		return s.OpenPortRemedy
 	}
 	return fmt.Sprintf(`open this port in the firewalls of this machine and of its network, such as with "sudo ufw allow %s/tcp", or correct node.advertise`, s.ownPort())
 }

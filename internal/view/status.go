@@ -34,24 +34,24 @@ type Status struct {
 	Health   Health    `json:"health"`
 	Problems []Finding `json:"problems"`
 
-	Inside `json:"-"`
+	Internal `json:"-"`
 }
 
-// Inside is the part of a Status that stays in the process that has made it.
-type Inside struct {
+// Internal is the part of a Status that stays in the process that has made it.
+type Internal struct {
 	Node fsm.Member // this node
 	// LeaderID is raft's ID of the leader. Both are empty when no leader is known.
 	LeaderID, LeaderAddress string
 	// Awaited is what a node without a cluster waits for, if it looks for one by itself.
 	Awaited string
-	// Held is set if only another machine with an address keeps this node from beginning the configured cluster.
-	Held bool
+	// BlockedByHolder is set if only another machine with an address keeps this node from beginning the configured cluster.
+	BlockedByHolder bool
 	// Others is the view of a member that has a leader, while this node has none; nil if none is known.
 	Others *Status
-	// Recover is what to type on this machine, a command on each line, if the majority is lost for good; "" if unknown.
-	Recover string
-	// OpenPort is how to let the other members through the firewall of this machine; "" if no firewall is known to run.
-	OpenPort string
+	// RecoverCommands is what to type on this machine, a command on each line, if the majority is lost for good; "" if unknown.
+	RecoverCommands string
+	// OpenPortRemedy is how to let the other members through the firewall of this machine; "" if no firewall is known to run.
+	OpenPortRemedy string
 	// Successors are the members that would get the first address if its holder failed now, best first; empty without a
 	// leader.
 	Successors []string
@@ -59,8 +59,8 @@ type Inside struct {
 	Reason fsm.Reason
 	// History has the past moves of the addresses, oldest first.
 	History []fsm.Transition
-	// Found has what an operator should know. Before Complete it is what the members' daemons have found.
-	Found []Finding
+	// Findings has what an operator should know. Before Complete it is what the members' daemons have found.
+	Findings []Finding
 }
 
 // Raft is the raft state of the node that answers.

@@ -188,7 +188,7 @@ func (w *World) setup() checker.Setup {
 	s := checker.Setup{
 		System: w.system.Key(), Seed: w.opts.Seed, Assign: w.opts.Assign,
 		Settle: cmp.Or(w.opts.Settle, settle), Detect: cmp.Or(w.opts.Detect, detect), Repair: w.opts.repair(),
-		Cause: cause, Minority: ticket.Life + 2*time.Second,
+		Cause: cause, Minority: ticket.Lifetime + 2*time.Second,
 	}
 	for _, b := range w.Balancers {
 		s.Nodes = append(s.Nodes, b.Name)

@@ -233,7 +233,7 @@ func (c *cluster) decision(s state, i uint8, out emit) {
 	if n.log.moving() {
 		open = none
 	}
-	switch fsm.Next(id(v.target), id(open), true, id(s.cloud)) {
+	switch fsm.NextStep(id(v.target), id(open), true, id(s.cloud)) {
 	case fsm.StepRest:
 		if n.log.order == none && n.log.holder == v.target {
 			return

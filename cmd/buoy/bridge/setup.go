@@ -70,7 +70,7 @@ func (b *Bridge) findAddresses(ctx context.Context) error {
 			return err
 		}
 		if t, ok := cloud.(assigner.Translator); ok {
-			local = t.ArrivalAddress
+			local = t.LocalAddr
 		}
 	}
 	for i, ip := range b.cfg.FloatingIPs {

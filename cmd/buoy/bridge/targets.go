@@ -63,7 +63,7 @@ func peersIn(s view.Status, last []peer) []peer {
 				healthy = old.healthy
 			}
 			healthy = healthy && m.Drain == nil
-			peers = append(peers, peer{m.ID, at.Addr().Unmap(), healthy, m.Unserved, cmp.Or(m.Process, old.process)})
+			peers = append(peers, peer{m.ID, at.Addr().Unmap(), healthy, m.ClientsFail, cmp.Or(m.Process, old.process)})
 		}
 	}
 	return peers

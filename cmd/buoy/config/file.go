@@ -217,7 +217,7 @@ func (s *section) checkFloatingIPs(c *Config) {
 	v4 := len(slices.DeleteFunc(slices.Clone(c.FloatingIPs), netip.Addr.Is6))
 	v6 := len(c.FloatingIPs) - v4
 	switch cloud := clouds.Of(c.Provider.Kind); {
-	case !c.Spread && cloud.Most == 1 && max(v4, v6) > 1:
+	case !c.Spread && cloud.MaxPerInstance == 1 && max(v4, v6) > 1:
 		s.fail(at(s.entries["floating_ips"].value), "floating_ips: found %d IPv4 and %d IPv6 addresses; allowed with provider %s: at most one of each, since a %s cannot hold two; to share more among the balancers, set spread: true", v4, v6, cloud.Name, cloud.Noun)
 	case !c.Spread:
 	case c.Provider.Command != nil || c.Provider.Layer2 != nil:

@@ -53,7 +53,7 @@ func checksOf(statuses []healthcheck.Status) (checks []fsm.Check, detect time.Du
 	var newest time.Time
 	for _, s := range statuses {
 		checks = append(checks, fsm.Check{
-			Name: s.Name, Known: s.Known, OK: s.OK, Fault: s.Fault, Warn: s.Warn, NoServer: s.NoServer, Unserved: s.Unserved,
+			Name: s.Name, Known: s.Known, OK: s.OK, Fault: s.Fault, Warn: s.Warn, NoServer: s.NoServer, AllServersDown: s.AllServersDown,
 			Missing: s.Missing, MissingTotal: s.MissingTotal, Service: s.Service,
 			Weight: s.Weight, Output: s.Output, Cause: s.Cause, Since: s.Since, Process: s.Process,
 		})

@@ -47,13 +47,13 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 		return status.UnreachedLeader()
 	}
 	if w.arrival == nil {
-		if arrival, err := wiring.Arrival(ctx, cfg); err == nil {
+		if arrival, err := wiring.LocalAddrs(ctx, cfg); err == nil {
 			w.arrival = arrival
 		}
 	}
 	process, cause := describeHAProxy(w.checks())
 	in := hostcheck.Installation{
-		Config: cfg, Arrival: w.arrival, HAProxy: readHAProxy(process), Cause: cause,
+		Config: cfg, LocalAddrs: w.arrival, HAProxy: readHAProxy(process), Cause: cause,
 		Balancers: hostcheck.Balancers(status), BridgeInUse: status.BridgeInUse(),
 	}
 	found := slices.Concat(w.findMissingAddresses(cfg), in.CompareWithCheck(), status.UnreachedLeader())

@@ -21,7 +21,7 @@ func (a answers) Join(ctx context.Context, address string, replace bool, progres
 	}
 	a.Log.Warn("cannot join", "error", err)
 	own, _ := netip.ParseAddrPort(a.Member.Address) // The configuration has checked it.
-	return refuseUnreachable(own, hostcheck.OpenPort(own))
+	return refuseUnreachable(own, hostcheck.OpenPortRemedy(own))
 }
 
 // refuseUnreachable returns the refusal for a node that the others cannot reach at own. openPort is the remedy for the

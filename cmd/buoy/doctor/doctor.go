@@ -132,7 +132,7 @@ func newDoctor(n Node) *doctor {
 	d.drift = sync.OnceValues(func() (time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
 		defer cancel()
-		return hostcheck.Drift(ctx, cfg.Provider)
+		return hostcheck.MeasureClockOffset(ctx, cfg.Provider)
 	})
 	return d
 }

@@ -66,7 +66,7 @@ func (d *doctor) dataDir(context.Context) []Finding {
 		return []Finding{problem(check, fmt.Sprintf("install -d -m 700 -o %s %s", d.User, dir),
 			"%s does not exist, and %s cannot create it", dir, d.User)}
 	}
-	free, err := hostcheck.Space(there)
+	free, err := hostcheck.CheckDiskSpace(there)
 	switch {
 	case err != nil:
 		return []Finding{wrong(check, err, "")}

@@ -40,9 +40,9 @@ func (d *doctor) sites() []Finding {
 	if in.unknown != nil || len(d.Config.Ports) == 0 || len(in.CompareWithCheck()) > 0 {
 		return nil // d.bridge or d.haproxyConfig says why.
 	}
-	haproxy, arrival := in.HAProxy, in.Arrival
+	haproxy, arrival := in.HAProxy, in.LocalAddrs
 	sites := haproxy.Propose(haproxycfg.Host{
-		Private: d.Config.Node.Advertise.Addr(), Arrival: arrival, Usable: func(string) bool { return true },
+		Private: d.Config.Node.Advertise.Addr(), LocalAddrs: arrival, Usable: func(string) bool { return true },
 	}).Ports
 	named := func(port uint16) bool { return slices.Contains(d.Config.Ports, port) }
 	switch {
@@ -69,7 +69,7 @@ func (d *doctor) arrivalOf(ctx context.Context, ip netip.Addr) []Finding {
 	}
 	local, anchor := ip, false
 	if t, ok := provider.(assigner.Translator); ok {
-		if local, anchor, err = t.ArrivalAddress(ctx, ip); err != nil {
+		if local, anchor, err = t.LocalAddr(ctx, ip); err != nil {
 			return []Finding{skipped(check, "cannot find the local address: "+err.Error())}
 		}
 	}
@@ -125,15 +125,15 @@ func (d *doctor) restart(ctx context.Context) []Finding {
 // certificate examines the certificate that clients get.
 func (d *doctor) certificate(ctx context.Context) []Finding {
 	const check = "certificate"
-	err := hostcheck.Certificates(ctx, d.Config, d.AsRoot.Sites)
+	err := hostcheck.CheckCertificates(ctx, d.Config, d.AsRoot.Sites)
 	if err == nil {
-		err = hostcheck.DefaultCertificate(ctx, d.Config)
+		err = hostcheck.CheckDefaultCertificate(ctx, d.Config)
 	}
 	if err == nil {
 		return nil
 	}
 	f := wrong(check, err, "")
-	if !errors.Is(err, hostcheck.ErrEnded) {
+	if !errors.Is(err, hostcheck.ErrExpired) {
 		f.State = Warning
 	}
 	return []Finding{f}

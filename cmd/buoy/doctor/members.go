@@ -121,8 +121,8 @@ func (d *doctor) ask(ctx context.Context, peers *api.Peers, address string, notR
 	found := d.differences(name, c.Member, seen)
 	own, _ := d.drift() // 0 if unknown
 	if ahead := time.Until(seen.Time); ahead.Abs() > hostcheck.ClockSlack && own.Abs() <= hostcheck.ClockSlack {
-		found = append(found, problem(name, "on the machine whose clock is wrong, "+hostcheck.SetClock,
-			"its clock is %v %s ours", ahead.Abs().Round(time.Second), hostcheck.Direction(ahead)))
+		found = append(found, problem(name, "on the machine whose clock is wrong, "+hostcheck.ClockRemedy,
+			"its clock is %v %s ours", ahead.Abs().Round(time.Second), hostcheck.DescribeOffset(ahead)))
 	}
 	if found == nil {
 		found = append(found, fine(name, "answers at %s, and agrees", address))
@@ -141,7 +141,7 @@ func (d *doctor) memberRemedy(err error, address string) string {
 	case is[x509.UnknownAuthorityError](err):
 		return fmt.Sprintf("use one secret and one cluster: on all members; compare: sudo sha256sum %s", d.Config.SecretFile)
 	case is[x509.CertificateInvalidError](err):
-		return "on the machine whose clock is wrong, " + hostcheck.SetClock
+		return "on the machine whose clock is wrong, " + hostcheck.ClockRemedy
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Sprintf("on %s: systemctl start buoy", at.Addr())
 	}
@@ -236,7 +236,7 @@ func (d *doctor) cluster(s view.Status, err error, all []member) []Finding {
 		f := d.shared(check, Problem, p)
 		f.Remedy = cmp.Or(p.Remedy, remedyOf(p, s))
 		// While `buoy status` exits with 1, the worst one is a problem in any case.
-		if p.Health == view.HealthWarning && (i > 0 || s.Unsettled() == 0) {
+		if p.Health == view.HealthWarning && (i > 0 || s.CountUnsettled() == 0) {
 			f.State = Warning
 		}
 		found = append(found, f)

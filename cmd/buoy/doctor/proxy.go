@@ -16,9 +16,9 @@ var (
 	escaped    = regexp.MustCompile(`\\(.)`)
 )
 
-// TakeProxy replaces the proxy variables of this process, such as those of root's shell, by the daemon's, if the configuration
+// UseDaemonProxy replaces the proxy variables of this process, such as those of root's shell, by the daemon's, if the configuration
 // is that of the service. Call it before the first request: net/http reads them only once.
-func TakeProxy(ctx context.Context, configPath string) {
+func UseDaemonProxy(ctx context.Context, configPath string) {
 	if configPath != config.DefaultPath {
 		return
 	}

@@ -28,7 +28,7 @@ func TestTakeProxy(t *testing.T) {
 			}
 			t.Setenv("HTTPS_PROXY", "http://shell:1")
 			t.Setenv("no_proxy", "shell")
-			TakeProxy(t.Context(), test.path)
+			UseDaemonProxy(t.Context(), test.path)
 			if proxy, except := os.Getenv("HTTPS_PROXY"), os.Getenv("NO_PROXY")+os.Getenv("no_proxy"); proxy != test.proxy || except != test.except {
 				t.Errorf("proxy %q except for %q, want %q and %q", proxy, except, test.proxy, test.except)
 			}

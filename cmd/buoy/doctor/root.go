@@ -25,7 +25,7 @@ type AsRoot struct {
 
 // ExamineAsRoot returns what only root can find out about the node that cfg configures.
 func ExamineAsRoot(ctx context.Context, cfg *config.Config) AsRoot {
-	found := AsRoot{Sites: hostcheck.Named(ctx, cfg, true)}
+	found := AsRoot{Sites: hostcheck.FindSiteNames(ctx, cfg, true)}
 	ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
 	defer cancel()
 	found.HAProxy = findHAProxy(ctx, cfg)
@@ -47,7 +47,7 @@ func findHAProxy(ctx context.Context, cfg *config.Config) *haproxycfg.Running {
 		if c.HAProxy == nil {
 			continue
 		}
-		pid, _ := healthcheck.PID(ctx, c.HAProxy.Socket)
+		pid, _ := healthcheck.QueryPID(ctx, c.HAProxy.Socket)
 		if haproxy, err := haproxycfg.Of(pid); err == nil {
 			return haproxy
 		}

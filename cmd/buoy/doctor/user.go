@@ -14,9 +14,9 @@ import (
 // serviceUser is the user of examples/buoy.sysusers.
 const serviceUser = "buoy"
 
-// Become changes the user and the groups of this process to the daemon's, so that it has the same rights, and returns
+// BecomeDaemonUser changes the user and the groups of this process to the daemon's, so that it has the same rights, and returns
 // the user's name. Only root may do that.
-func Become(configPath, dataDir string) (name string, err error) {
+func BecomeDaemonUser(configPath, dataDir string) (name string, err error) {
 	u, err := daemonUser(configPath, dataDir)
 	if err != nil {
 		return "", fmt.Errorf("find the daemon's user: %w", err)

@@ -74,7 +74,7 @@ func (f *file) canBeCopied() bool {
 func (f *file) reached(h Host) (found []bind) {
 	for _, s := range f.sections {
 		for _, b := range s.binds {
-			if b.addr.IsUnspecified() || slices.Contains(h.Arrival, b.addr) || !b.addr.IsValid() && f.hasSite(s) {
+			if b.addr.IsUnspecified() || slices.Contains(h.LocalAddrs, b.addr) || !b.addr.IsValid() && f.hasSite(s) {
 				found = append(found, b)
 			}
 		}

@@ -70,8 +70,8 @@ func TestProposeBridge(t *testing.T) {
 	} {
 		balancers := privateAddresses(4, 2, 3)
 		p := configured(test.old).ProposeBridge(host, balancers)
-		if got, want := p.text(), cmp.Or(test.want, test.old); got != want || p.Why != "" || !reflect.DeepEqual(p.Bridge, test.state) {
-			t.Errorf("%s: %+v, got\n%s\nwant\n%s\n%s", name, p.Bridge, got, want, p.Why)
+		if got, want := p.text(), cmp.Or(test.want, test.old); got != want || p.ManualReason != "" || !reflect.DeepEqual(p.Bridge, test.state) {
+			t.Errorf("%s: %+v, got\n%s\nwant\n%s\n%s", name, p.Bridge, got, want, p.ManualReason)
 		}
 		if again := configured(p.text()).ProposeBridge(host, balancers); len(again.Added) > 0 {
 			t.Errorf("%s: a second run changes it again:\n%v", name, again)
@@ -84,10 +84,10 @@ func TestBridgeLinesCanBeCopied(t *testing.T) {
 	t.Parallel()
 	floating, balancers := netip.MustParseAddr("203.0.113.10"), privateAddresses(2, 3, 4)
 	for _, address := range []string{":80", floating.String() + ":80"} {
-		first := Host{Private: balancers[0], Arrival: []netip.Addr{floating}}
+		first := Host{Private: balancers[0], LocalAddrs: []netip.Addr{floating}}
 		p := configured(strings.Replace(wwwFrontend, ":80", address, 1)+appBackend).ProposeBridge(first, balancers)
 		for _, private := range balancers {
-			there := configured(p.text()).ProposeBridge(Host{Private: private, Arrival: first.Arrival}, balancers)
+			there := configured(p.text()).ProposeBridge(Host{Private: private, LocalAddrs: first.LocalAddrs}, balancers)
 			if len(there.Added) > 0 || !reflect.DeepEqual(there.Bridge, BridgeState{Begun: true}) {
 				t.Errorf("bind %s, on %s: %+v\n%s", address, private, there.Bridge, there)
 			}

@@ -266,7 +266,7 @@ func (r *Running) Sockets() (paths []string) {
 
 // plan returns an empty plan for the file, with the reasons to leave it to the operator.
 func (r *Running) plan() *Plan {
-	p := &Plan{file: parse(r.content, r.env), Why: r.why}
+	p := &Plan{file: parse(r.content, r.env), ManualReason: r.why}
 	if at, says := p.file.tool(); says != "" {
 		p.refuse("line %d of %s says %q", at+1, filepath.Base(r.Path), says)
 	}

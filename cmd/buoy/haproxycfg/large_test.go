@@ -16,7 +16,7 @@ import (
 // TestLargeFilesTakeLinearTime compares two sizes instead of taking the time of one, so that a busy machine passes.
 func TestLargeFilesTakeLinearTime(t *testing.T) {
 	host := Host{
-		Private: netip.MustParseAddr("10.114.0.2"), Arrival: []netip.Addr{netip.MustParseAddr("10.19.0.5")},
+		Private: netip.MustParseAddr("10.114.0.2"), LocalAddrs: []netip.Addr{netip.MustParseAddr("10.19.0.5")},
 		Usable: func(string) bool { return true },
 	}
 	for name, parts := range map[string][]string{

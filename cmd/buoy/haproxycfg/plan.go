@@ -18,9 +18,9 @@ type Plan struct {
 	Insecure     bool     // the certificate is not for that URL
 	Ports        []uint16 // where clients connect, at most 16; none if HAProxy serves no clients
 
-	Added []Line // the lines to add, in the order of the file
-	Why   string // why the operator has to add them; "" if Apply can
-	Rules []Line // for the bridge: corrected lines for rules of the operator, which Apply leaves as they are
+	Added        []Line // the lines to add, in the order of the file
+	ManualReason string // why the operator has to add them; "" if Apply can
+	Rules        []Line // for the bridge: corrected lines for rules of the operator, which Apply leaves as they are
 
 	Bridge BridgeState // from ProposeBridge
 
@@ -29,13 +29,13 @@ type Plan struct {
 	usable func(socket string) bool
 }
 
-// Misjudged says what happens to clients as long as Rules are not corrected.
-const Misjudged = "`tcp-request connection` rules see the balancer that relays clients, not the clients: " +
+// MisjudgedClients says what happens to clients as long as Rules are not corrected.
+const MisjudgedClients = "`tcp-request connection` rules see the balancer that relays clients, not the clients: " +
 	"limits refuse most of them, and blocked ones get in"
 
 // Corrections returns Rules as a diff.
 func (p Plan) Corrections() string {
-	p.Added, p.Why = p.Rules, ""
+	p.Added, p.ManualReason = p.Rules, ""
 	return p.String()
 }
 
@@ -58,7 +58,7 @@ type address struct {
 
 // refuse leaves the change to the operator. The first reason counts.
 func (p *Plan) refuse(format string, args ...any) {
-	p.Why = cmp.Or(p.Why, fmt.Sprintf(format, args...))
+	p.ManualReason = cmp.Or(p.ManualReason, fmt.Sprintf(format, args...))
 }
 
 // add adds a line to s, after the line after.
@@ -90,7 +90,7 @@ func (p *Plan) finish() {
 		slices.SortStableFunc(lines, func(a, b Line) int { return a.after - b.after })
 	}
 	if len(p.Added) == 0 {
-		p.Why = ""
+		p.ManualReason = ""
 	}
 }
 
@@ -128,7 +128,7 @@ func compareLines(a, b Line) int {
 func (p Plan) String() string {
 	var b strings.Builder
 	name, text, added := "   ", "  +    ", "  +"
-	if p.Why != "" {
+	if p.ManualReason != "" {
 		name, text, added = "  ", "    ", "  "
 	}
 	section, above := "", -1
@@ -142,9 +142,9 @@ func (p Plan) String() string {
 		}
 		isNew := l.Text != "" && l.Text != l.Section
 		switch {
-		case l.Old != "" && p.Why != "":
+		case l.Old != "" && p.ManualReason != "":
 			b.WriteString(text + "# remove: " + l.Old + "\n")
-		case l.Old != "" || isNew && p.Why == "" && l.after != above:
+		case l.Old != "" || isNew && p.ManualReason == "" && l.after != above:
 			b.WriteString(p.file.context(l))
 		}
 		if isNew {

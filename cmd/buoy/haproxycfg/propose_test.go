@@ -18,7 +18,7 @@ var update = flag.Bool("update", false, "write the plans into testdata")
 
 // host is one with DigitalOcean's anchor address. The daemon may open no stats socket but usable.sock.
 var host = Host{
-	Private: netip.MustParseAddr("10.114.0.2"), Arrival: []netip.Addr{netip.MustParseAddr("10.17.0.5")}, SocketDir: "/run/haproxy",
+	Private: netip.MustParseAddr("10.114.0.2"), LocalAddrs: []netip.Addr{netip.MustParseAddr("10.17.0.5")}, SocketDir: "/run/haproxy",
 	Usable: func(socket string) bool { return strings.HasSuffix(socket, "/usable.sock") },
 }
 
@@ -30,8 +30,8 @@ func configured(text string) *Running {
 // describe returns what a plan says, as testdata has it.
 func describe(p Plan) string {
 	var b strings.Builder
-	if p.Why != "" {
-		fmt.Fprintf(&b, "refused: %s\n", p.Why)
+	if p.ManualReason != "" {
+		fmt.Fprintf(&b, "refused: %s\n", p.ManualReason)
 	}
 	fmt.Fprintf(&b, "ports %v, monitor %s", p.Ports, p.Monitor)
 	if p.Insecure {

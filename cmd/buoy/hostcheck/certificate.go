@@ -39,12 +39,12 @@ const (
 	socketTimeout = 2 * time.Second
 )
 
-// ErrEnded is wrapped by the error about a certificate that clients refuse already.
-var ErrEnded = errors.New("expired")
+// ErrExpired is wrapped by the error about a certificate that clients refuse already.
+var ErrExpired = errors.New("expired")
 
-// Certificates returns an error if the certificate that clients of a site get from this machine has ended, or will soon.
+// CheckCertificates returns an error if the certificate that clients of a site get from this machine has ended, or will soon.
 // named is what [Named] has returned to root, or nil.
-func Certificates(ctx context.Context, c *config.Config, named map[string]string) error {
+func CheckCertificates(ctx context.Context, c *config.Config, named map[string]string) error {
 	names, valid := candidates(ctx, c, named)
 	var worst, old error
 	for _, at := range arrival(ctx, c) {
@@ -56,7 +56,7 @@ func Certificates(ctx context.Context, c *config.Config, named map[string]string
 				valid = valid || !end.IsZero()
 			case !checked && time.Since(end) > closed:
 				old = err
-			case worst == nil || errors.Is(err, ErrEnded):
+			case worst == nil || errors.Is(err, ErrExpired):
 				worst = err
 			}
 		}
@@ -67,9 +67,9 @@ func Certificates(ctx context.Context, c *config.Config, named map[string]string
 	return worst
 }
 
-// DefaultCertificate returns an error if clients that name no site get a certificate that has ended. That may be the one of
+// CheckDefaultCertificate returns an error if clients that name no site get a certificate that has ended. That may be the one of
 // a closed site, while those of all others are valid.
-func DefaultCertificate(ctx context.Context, c *config.Config) error {
+func CheckDefaultCertificate(ctx context.Context, c *config.Config) error {
 	for _, at := range arrival(ctx, c) {
 		if leaf, _ := served(ctx, at, ""); leaf != nil && time.Now().After(leaf.NotAfter) {
 			return remedy.Add(fmt.Errorf("clients that name no site get the certificate of %s, which expired on %s",
@@ -92,7 +92,7 @@ func arrival(ctx context.Context, c *config.Config) (all []entrance) {
 	if !slices.Contains(c.Ports, 80) && !slices.Contains(c.Ports, https) {
 		return nil
 	}
-	ips, err := wiring.Arrival(ctx, c)
+	ips, err := wiring.LocalAddrs(ctx, c)
 	if err != nil {
 		return nil
 	}
@@ -118,7 +118,7 @@ func passesOn(ctx context.Context, c *config.Config, at netip.AddrPort) (passes,
 		if check.HAProxy == nil {
 			continue
 		}
-		if pid, tcp := healthcheck.PID(ctx, check.HAProxy.Socket); tcp {
+		if pid, tcp := healthcheck.QueryPID(ctx, check.HAProxy.Socket); tcp {
 			haproxy, err := haproxycfg.Of(pid)
 			if err != nil {
 				return true, false
@@ -157,7 +157,7 @@ func candidates(ctx context.Context, c *config.Config, named map[string]string) 
 	case named != nil:
 		maps.Copy(names, named)
 	default:
-		names = Named(ctx, c, false)
+		names = FindSiteNames(ctx, c, false)
 	}
 	for _, site := range sites(c) {
 		if site != "" || len(shown) == 0 {
@@ -167,15 +167,15 @@ func candidates(ctx context.Context, c *config.Config, named map[string]string) 
 	return names, valid
 }
 
-// Named returns what may be names of sites in the files of HAProxy, with these files. With read, it also reads certificates,
+// FindSiteNames returns what may be names of sites in the files of HAProxy, with these files. With read, it also reads certificates,
 // which only root may do. The daemon does not: their files have keys.
-func Named(ctx context.Context, c *config.Config, read bool) map[string]string {
+func FindSiteNames(ctx context.Context, c *config.Config, read bool) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
 	names := map[string]string{}
 	for _, check := range c.Checks {
 		if check.HAProxy != nil {
-			pid, _ := healthcheck.PID(ctx, check.HAProxy.Socket)
+			pid, _ := healthcheck.QueryPID(ctx, check.HAProxy.Socket)
 			if haproxy, err := haproxycfg.Of(pid); err == nil {
 				maps.Copy(names, haproxy.Sites(read))
 			}
@@ -283,7 +283,7 @@ func judge(leaf *x509.Certificate, site string, port uint16, now time.Time) erro
 	end := leaf.NotAfter.UTC().Format(time.DateOnly)
 	err := fmt.Errorf("the certificate of %s on port %d expires on %s", oneline.Of(site), port, end)
 	if !now.Before(leaf.NotAfter) {
-		err = fmt.Errorf("the certificate of %s on port %d %w on %s", oneline.Of(site), port, ErrEnded, end)
+		err = fmt.Errorf("the certificate of %s on port %d %w on %s", oneline.Of(site), port, ErrExpired, end)
 	}
 	return remedy.Add(err, `renew it, and reload the load balancer, such as with "sudo systemctl reload haproxy"`)
 }

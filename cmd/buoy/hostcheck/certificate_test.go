@@ -38,7 +38,7 @@ func TestEndOfACertificate(t *testing.T) {
 	wantError(t, soon, "the certificate of www.example.com on port 443 expires on 2026-12-21", renew)
 	ended := judge(leaf, "www.example.com", 443, end)
 	wantError(t, ended, "the certificate of www.example.com on port 443 expired on 2026-12-21", renew)
-	if errors.Is(soon, ErrEnded) || !errors.Is(ended, ErrEnded) {
+	if errors.Is(soon, ErrExpired) || !errors.Is(ended, ErrExpired) {
 		t.Error("they are mistaken for each other")
 	}
 }
@@ -143,12 +143,12 @@ func TestCertificatesOfSites(t *testing.T) {
 				}
 			}
 			c := serve(t, dir, "operator", "ssl "+test.words)
-			want(Certificates(t.Context(), c, none), test.found)
+			want(CheckCertificates(t.Context(), c, none), test.found)
 			c = serve(t, dir, "user", "ssl "+test.words)
-			want(Certificates(t.Context(), c, Named(t.Context(), c, true)), test.found)
-			want(Certificates(t.Context(), c, nil), test.found)
+			want(CheckCertificates(t.Context(), c, FindSiteNames(t.Context(), c, true)), test.found)
+			want(CheckCertificates(t.Context(), c, nil), test.found)
 			c.Checks = append(c.Checks, config.Check{HTTP: &config.HTTPCheck{Request: config.Request{ServerName: "shop.example.com"}}})
-			want(Certificates(t.Context(), c, none), test.checked)
+			want(CheckCertificates(t.Context(), c, none), test.checked)
 		})
 	}
 }
@@ -159,7 +159,7 @@ func TestCertificateOfAnAddress(t *testing.T) {
 	write(t, file, -1)
 	for level, where := range map[string]string{"operator": file + ": ", "user": ""} {
 		c := serve(t, t.TempDir(), level, "ssl crt "+file)
-		wantError(t, Certificates(t.Context(), c, none),
+		wantError(t, CheckCertificates(t.Context(), c, none),
 			fmt.Sprintf("%sthe certificate of 203.0.113.10 (for clients that name no site) on port %d expired on %s", where, https, time.Now().UTC().AddDate(0, 0, -1).Format(time.DateOnly)), renew)
 	}
 }
@@ -171,15 +171,15 @@ func TestDefaultCertificate(t *testing.T) {
 	write(t, filepath.Join(dir, "www.example.com"), 60)
 	end := time.Now().UTC().AddDate(0, 0, -300).Format(time.DateOnly)
 	c := serve(t, dir, "user", "ssl crt DIR")
-	wantError(t, Certificates(t.Context(), c, none), fmt.Sprintf("the certificate of old.example.com (for clients that name no site) on port %d expired on %s", https, end), renew)
-	wantError(t, DefaultCertificate(t.Context(), c), "clients that name no site get the certificate of old.example.com, which expired on "+end,
+	wantError(t, CheckCertificates(t.Context(), c, none), fmt.Sprintf("the certificate of old.example.com (for clients that name no site) on port %d expired on %s", https, end), renew)
+	wantError(t, CheckDefaultCertificate(t.Context(), c), "clients that name no site get the certificate of old.example.com, which expired on "+end,
 		`name a valid one first in the bind line of haproxy.cfg, and run "sudo systemctl reload haproxy"`)
 	c = serve(t, dir, "user", "ssl crt DIR/www.example.com crt DIR")
-	if err := errors.Join(Certificates(t.Context(), c, none), DefaultCertificate(t.Context(), c)); err != nil {
+	if err := errors.Join(CheckCertificates(t.Context(), c, none), CheckDefaultCertificate(t.Context(), c)); err != nil {
 		t.Errorf("after the remedy: %v", err)
 	}
 	https = testutil.FreePort(t).Port()
-	if err := errors.Join(Certificates(t.Context(), c, none), DefaultCertificate(t.Context(), c)); err != nil {
+	if err := errors.Join(CheckCertificates(t.Context(), c, none), CheckDefaultCertificate(t.Context(), c)); err != nil {
 		t.Errorf("nobody listens: %v", err)
 	}
 }
@@ -197,8 +197,8 @@ func TestServersAreLeftAlone(t *testing.T) {
 			defer server.Close()
 			c := serve(t, "", "user", words+"\n mode tcp\n default_backend app\nbackend app\n mode tcp\n server a "+server.Addr().String())
 			for range 10 {
-				err = errors.Join(Certificates(t.Context(), c, none), DefaultCertificate(t.Context(), c))
-				if errors.Is(err, ErrEnded) != (words != "") {
+				err = errors.Join(CheckCertificates(t.Context(), c, none), CheckDefaultCertificate(t.Context(), c))
+				if errors.Is(err, ErrExpired) != (words != "") {
 					t.Errorf("found %v", err)
 				}
 			}
@@ -267,10 +267,10 @@ func TestNamesInCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := serve(t, dir, "user", "ssl crt DIR")
-	if got := Named(t.Context(), c, true); !maps.Equal(got, map[string]string{"www.example.com": file}) {
+	if got := FindSiteNames(t.Context(), c, true); !maps.Equal(got, map[string]string{"www.example.com": file}) {
 		t.Errorf("with the certificates: %v", got)
 	}
-	if got := Named(t.Context(), c, false); len(got) > 0 {
+	if got := FindSiteNames(t.Context(), c, false); len(got) > 0 {
 		t.Errorf("without them: %v", got)
 	}
 }

@@ -16,8 +16,8 @@ import (
 const (
 	// ClockSlack is the largest error of a clock that is no problem. With NTP it is far smaller.
 	ClockSlack = time.Minute
-	// SetClock is the remedy for a wrong clock.
-	SetClock = `run "sudo timedatectl set-ntp true"`
+	// ClockRemedy is the remedy for a wrong clock.
+	ClockRemedy = `run "sudo timedatectl set-ntp true"`
 )
 
 var (
@@ -27,9 +27,9 @@ var (
 	ErrWrongClock = errors.New("the API's")
 )
 
-// Drift returns how far this machine's clock is ahead of that of p's API, in whole seconds. The error is an
+// MeasureClockOffset returns how far this machine's clock is ahead of that of p's API, in whole seconds. The error is an
 // ErrWrongClock if that is more than ClockSlack. It does not send the token.
-func Drift(ctx context.Context, p config.Provider) (ahead time.Duration, err error) {
+func MeasureClockOffset(ctx context.Context, p config.Provider) (ahead time.Duration, err error) {
 	if p.Cloud == nil {
 		return 0, ErrNoClock
 	}
@@ -51,21 +51,21 @@ func Drift(ctx context.Context, p config.Provider) (ahead time.Duration, err err
 		return 0, err
 	}
 	if ahead = time.Since(there).Round(time.Second); ahead.Abs() > ClockSlack {
-		err = remedy.Add(fmt.Errorf("the clock is %v %s %w", ahead.Abs().Round(ClockSlack), Direction(ahead), ErrWrongClock), SetClock)
+		err = remedy.Add(fmt.Errorf("the clock is %v %s %w", ahead.Abs().Round(ClockSlack), DescribeOffset(ahead), ErrWrongClock), ClockRemedy)
 	}
 	return ahead, err
 }
 
-// Direction returns how to call a clock that is ahead by this much.
-func Direction(ahead time.Duration) string {
+// DescribeOffset returns how to call a clock that is ahead by this much.
+func DescribeOffset(ahead time.Duration) string {
 	if ahead > 0 {
 		return "ahead of"
 	}
 	return "behind"
 }
 
-// Names returns an error if this machine cannot resolve the name of the cloud's API or, if there is one, of the proxy.
-func Names(ctx context.Context, apiURL string) error {
+// CheckDNS returns an error if this machine cannot resolve the name of the cloud's API or, if there is one, of the proxy.
+func CheckDNS(ctx context.Context, apiURL string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, apiURL, nil)
 	if err != nil {
 		return err

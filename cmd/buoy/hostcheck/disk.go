@@ -11,8 +11,8 @@ import (
 // minSpace is enough for raft's log and its snapshots, in bytes.
 const minSpace = 64 << 20
 
-// Space returns how many bytes are free on the disk of dir. It returns an error if these or the inodes do not suffice.
-func Space(dir string) (free uint64, err error) {
+// CheckDiskSpace returns how many bytes are free on the disk of dir. It returns an error if these or the inodes do not suffice.
+func CheckDiskSpace(dir string) (free uint64, err error) {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(dir, &disk); err != nil {
 		return 0, remedy.Add(fmt.Errorf("%s: %w", dir, err), `see "sudo dmesg"`)

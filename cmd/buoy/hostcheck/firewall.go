@@ -11,11 +11,11 @@ import (
 
 var ufwEnabled = regexp.MustCompile(`(?m)^ENABLED="?yes`)
 
-// OpenPort returns the remedy that lets the other members through the firewall of this machine to its members' port at. It
+// OpenPortRemedy returns the remedy that lets the other members through the firewall of this machine to its members' port at. It
 // returns "" if neither ufw nor firewalld is on. It needs no root, and so it cannot tell whether the port is open already.
-func OpenPort(at netip.AddrPort) string { return openPort("", at) }
+func OpenPortRemedy(at netip.AddrPort) string { return openPort("", at) }
 
-// openPort is OpenPort for the files below root.
+// openPort is OpenPortRemedy for the files below root.
 func openPort(root string, at netip.AddrPort) string {
 	if conf, err := textfile.Read(root+"/etc/ufw/ufw.conf", textfile.MaxConfig); err == nil && ufwEnabled.Match(conf) {
 		return fmt.Sprintf(`open it in ufw with "sudo ufw allow %d/tcp"`, at.Port())

@@ -26,10 +26,10 @@ const Interval = 5 * time.Minute
 func Checks(c *config.Config) []Check {
 	checks := []Check{
 		{view.Disk, checkDisk},
-		{view.Certificate, func(ctx context.Context, c *config.Config) error { return Certificates(ctx, c, nil) }},
+		{view.Certificate, func(ctx context.Context, c *config.Config) error { return CheckCertificates(ctx, c, nil) }},
 	}
 	if c.Provider.Cloud != nil {
-		checks = append(checks, Check{view.Names, checkNames}, Check{view.Clock, checkClock})
+		checks = append(checks, Check{view.DNS, checkNames}, Check{view.Clock, checkClock})
 	}
 	return checks
 }
@@ -45,16 +45,16 @@ func (check Check) Findings(ctx context.Context, c *config.Config) []view.Findin
 }
 
 func checkDisk(_ context.Context, c *config.Config) error {
-	_, err := Space(c.Node.DataDir)
+	_, err := CheckDiskSpace(c.Node.DataDir)
 	return err
 }
 
 func checkNames(ctx context.Context, c *config.Config) error {
-	return Names(ctx, c.Provider.Cloud.APIURL)
+	return CheckDNS(ctx, c.Provider.Cloud.APIURL)
 }
 
 func checkClock(ctx context.Context, c *config.Config) error {
-	_, err := Drift(ctx, c.Provider)
+	_, err := MeasureClockOffset(ctx, c.Provider)
 	if !errors.Is(err, ErrWrongClock) {
 		return nil // An API that does not answer is reported where it matters.
 	}

@@ -27,7 +27,7 @@ func wantError(t *testing.T, err error, fact, todo string) {
 }
 
 func TestSpace(t *testing.T) {
-	_, err := Space("/proc") // has none
+	_, err := CheckDiskSpace("/proc") // has none
 	wantError(t, err, "/proc: only 0 MiB are free, and buoy needs 64", `free space, which "df -h /proc" shows`)
 }
 
@@ -59,8 +59,8 @@ func TestNames(t *testing.T) {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("no DNS in this test")
 	}}
-	wantError(t, Names(t.Context(), "https://api.example.com/"), "DNS does not resolve api.example.com", `compare /etc/resolv.conf with "getent hosts api.example.com"`)
-	if err := Names(t.Context(), "https://127.0.0.1/"); err != nil {
+	wantError(t, CheckDNS(t.Context(), "https://api.example.com/"), "DNS does not resolve api.example.com", `compare /etc/resolv.conf with "getent hosts api.example.com"`)
+	if err := CheckDNS(t.Context(), "https://127.0.0.1/"); err != nil {
 		t.Errorf("an address: %v", err)
 	}
 }

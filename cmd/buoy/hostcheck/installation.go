@@ -22,8 +22,8 @@ const runSetup = `run "sudo buoy setup" there`
 // Installation is what `buoy setup` has arranged on a machine, as it is now. People and tools change it afterwards.
 type Installation struct {
 	Config *config.Config
-	// Arrival has the local address at which the clients of each floating IP arrive; nil if that is not known.
-	Arrival []netip.Addr
+	// LocalAddrs has the local address at which the clients of each floating IP arrive; nil if that is not known.
+	LocalAddrs []netip.Addr
 	// HAProxy is the one that the checks ask; nil if it does not run, or if its file cannot be read.
 	HAProxy *haproxycfg.Running
 	// Cause is why the check of HAProxy fails or warns; "" if it does not.
@@ -76,7 +76,7 @@ func StoppedBridge(member string) view.Finding {
 }
 
 func (in Installation) host() haproxycfg.Host {
-	return haproxycfg.Host{Private: in.Config.Node.Advertise.Addr(), Arrival: in.Arrival, Usable: func(string) bool { return true }}
+	return haproxycfg.Host{Private: in.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, Usable: func(string) bool { return true }}
 }
 
 func (in Installation) warn(code view.Code, fact, remedy string) view.Finding {
@@ -163,7 +163,7 @@ func DescribePorts(ports []uint16) string {
 // PlanBridge returns what haproxy.cfg lacks for the bridge. It reports false if that cannot be known.
 func (in Installation) PlanBridge() (haproxycfg.Plan, bool) {
 	private := in.Config.Node.Advertise.Addr()
-	if in.HAProxy == nil || in.Arrival == nil || len(in.Balancers) == 0 || !network.IsOwn(private) {
+	if in.HAProxy == nil || in.LocalAddrs == nil || len(in.Balancers) == 0 || !network.IsOwn(private) {
 		return haproxycfg.Plan{}, false
 	}
 	return in.HAProxy.ProposeBridge(in.host(), in.Balancers), true
@@ -182,7 +182,7 @@ func (in Installation) JudgeBridge(p haproxycfg.Plan) (found []view.Finding) {
 		found = append(found, in.warn(view.BridgeLines, fact, runSetup).WithRepair(view.RepairBridgeLines))
 	}
 	if in.BridgeInUse && keepsAddress && len(p.Rules) > 0 {
-		fact := fmt.Sprintf("in haproxy.cfg on %s, %s", name, haproxycfg.Misjudged)
+		fact := fmt.Sprintf("in haproxy.cfg on %s, %s", name, haproxycfg.MisjudgedClients)
 		found = append(found, in.warn(view.BridgeRules, fact, `change them as "sudo buoy doctor" there shows, and reload HAProxy`))
 	}
 	return found

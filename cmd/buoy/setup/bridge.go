@@ -117,7 +117,7 @@ func (s *Setup) confirmBridge(ctx context.Context, m *facts, p *plan) error {
 // showRules shows the rules that the operator has to change: setup only adds lines.
 func (s *Setup) showRules(p haproxycfg.Plan) {
 	if len(p.Rules) > 0 {
-		s.say("\n%s.\nChange them in haproxy.cfg yourself, and reload HAProxy:\n\n%s", haproxycfg.Misjudged, p.Corrections())
+		s.say("\n%s.\nChange them in haproxy.cfg yourself, and reload HAProxy:\n\n%s", haproxycfg.MisjudgedClients, p.Corrections())
 	}
 }
 

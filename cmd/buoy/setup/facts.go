@@ -216,5 +216,5 @@ func privateAmong(own []netip.Prefix, moving []netip.Addr) []string {
 
 // forHAProxy returns what package haproxycfg has to know. arrival are the addresses at which the floating IPs arrive.
 func (s *Setup) forHAProxy(m *facts, arrival []netip.Addr) haproxycfg.Host {
-	return haproxycfg.Host{Private: m.private, Arrival: arrival, Usable: s.Machine.mayOpen, SocketDir: socketDir()}
+	return haproxycfg.Host{Private: m.private, LocalAddrs: arrival, Usable: s.Machine.mayOpen, SocketDir: socketDir()}
 }

@@ -128,7 +128,7 @@ func TestShowRules(t *testing.T) {
 	if s.showRules(haproxycfg.Plan{}); out.Len() > 0 {
 		t.Errorf("without rules: %s", out)
 	}
-	s.showRules(haproxycfg.Plan{Why: "a tool writes it", Rules: []haproxycfg.Line{
+	s.showRules(haproxycfg.Plan{ManualReason: "a tool writes it", Rules: []haproxycfg.Line{
 		{Section: "frontend www", Old: "tcp-request connection track-sc0 src", Text: "tcp-request session track-sc0 src"},
 	}})
 	const want = "reload HAProxy:\n\n   frontend www\n  -    tcp-request connection track-sc0 src\n  +    tcp-request session track-sc0 src\n"

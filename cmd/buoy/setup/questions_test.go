@@ -188,7 +188,7 @@ func TestPrintAsksNothing(t *testing.T) {
 	if err := s.goOn(t.Context(), "Continue?", false); err != nil {
 		t.Error(err)
 	}
-	p := &plan{haproxy: haproxycfg.Plan{Why: "Puppet writes it", Added: []haproxycfg.Line{{Text: "monitor-uri /buoy-health"}}}}
+	p := &plan{haproxy: haproxycfg.Plan{ManualReason: "Puppet writes it", Added: []haproxycfg.Line{{Text: "monitor-uri /buoy-health"}}}}
 	if err := s.confirm(t.Context(), p); err == nil || !strings.Contains(out.String(), "does not change haproxy.cfg: Puppet writes it") || strings.Contains(out.String(), "would") {
 		t.Errorf("%v\n%s", err, out)
 	}

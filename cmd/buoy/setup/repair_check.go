@@ -37,7 +37,7 @@ func (s *Setup) offerCheckRepair(ctx context.Context, m *facts, kind view.Repair
 		return s.offerReload(ctx, m, true)
 	case edited == m.config.Source:
 		return s.offerLines(ctx, m, p)
-	case lacksLines && p.haproxy.Why != "":
+	case lacksLines && p.haproxy.ManualReason != "":
 		return s.handOver(p)
 	case lacksLines:
 		s.say("\n%s lacks:\n\n%s", s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
@@ -66,7 +66,7 @@ func (s *Setup) rereadHAProxy(ctx context.Context, m *facts) (host haproxycfg.Ho
 		return host, fmt.Errorf("haproxy.cfg was not changed: %w", err)
 	}
 	s.haproxyFile = m.haproxy.Path
-	arrival, err := wiring.Arrival(ctx, m.config)
+	arrival, err := wiring.LocalAddrs(ctx, m.config)
 	if err != nil {
 		return host, fmt.Errorf("find where clients arrive: %w", err)
 	}

@@ -50,7 +50,7 @@ func (l *locator) locate(ctx context.Context) outside.Location {
 	if l.arrival == nil {
 		l.askMetadata(ctx)
 	}
-	location := outside.Location{Arrival: l.arrival, Public: l.public}
+	location := outside.Location{LocalAddrs: l.arrival, Public: l.public}
 	switch p := l.cfg.Provider; {
 	case p.Cloud != nil:
 		location.API = ResolveAPI(ctx, p.Cloud.APIURL)
@@ -61,7 +61,7 @@ func (l *locator) locate(ctx context.Context) outside.Location {
 }
 
 func (l *locator) askMetadata(ctx context.Context) {
-	arrival, err := Arrival(ctx, &l.cfg)
+	arrival, err := LocalAddrs(ctx, &l.cfg)
 	if err != nil {
 		return // The next call asks again.
 	}

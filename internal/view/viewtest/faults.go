@@ -86,7 +86,7 @@ func cutOffClients(s *view.Status) {
 func loseMajority(s *view.Status) {
 	s.Raft, s.LeaderID, s.Successors, s.Backends = view.Raft{State: "Candidate", Voters: 3}, "", nil, nil
 	s.Addresses[0].State, s.Addresses[0].VerifiedAt = view.AddressUnverified, nil
-	s.Recover = "  sudo systemctl stop buoy\n  sudo -u buoy buoy --config /etc/buoy/buoy.yaml recover\n  sudo systemctl start buoy"
+	s.RecoverCommands = "  sudo systemctl stop buoy\n  sudo -u buoy buoy --config /etc/buoy/buoy.yaml recover\n  sudo systemctl start buoy"
 	for i := range s.Members {
 		s.Members[i].PubliclyReachable = nil
 	}

@@ -146,7 +146,7 @@ func (c *conversion) writeSpread(ips []netip.Addr, api string) {
 	switch cloud := clouds.Of(api); {
 	case c.crossed && len(ips) > 1:
 		c.key(0, "spread: true", "as with the priorities of %s; which balancer gets which address may differ", list(c.merged, unit.name))
-	case cloud.Most == 1 && max(v4, len(ips)-v4) > 1:
+	case cloud.MaxPerInstance == 1 && max(v4, len(ips)-v4) > 1:
 		c.key(0, "spread: true", "the balancers share the addresses: a %s has at most one of each family", cloud.Noun)
 	}
 }
