@@ -94,7 +94,7 @@ func (s *Server) showAddressLocked(c *call, a *address) any {
 	holder := a.holderAt(time.Now().Add(-s.opts.ReadLag()))
 	if a.pending != nil {
 		switch s.opts.PendingView {
-		case PendingOld:
+		case PendingOld: // The former holder is shown.
 		case PendingNull:
 			holder = 0
 		case PendingNew:

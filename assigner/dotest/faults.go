@@ -91,7 +91,8 @@ func (s *Server) takeFault(c *call) Fault {
 		}
 		hit := *rule
 		if rule.Count > 0 {
-			if rule.Count--; rule.Count == 0 {
+			rule.Count--
+			if rule.Count == 0 {
 				s.dropFaultLocked(rule)
 			}
 		}
@@ -139,7 +140,7 @@ func (f *Fault) spoil(c *call, rep reply) reply {
 			rep = reply{status: http.StatusOK, body: map[string]any{"action": map[string]any{"id": firstActionID}}}
 		}
 		rep.truncate = true
-	default:
+	default: // The other faults leave the reply as it is.
 	}
 	return rep
 }

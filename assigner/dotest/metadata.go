@@ -57,6 +57,7 @@ func (s *Server) metadata(dropletID int) (metadata, bool) {
 	for _, a := range s.addresses {
 		switch {
 		case a.publishedHolder(now) != dropletID:
+			continue
 		case a.ip.Is4():
 			m.reserved4 = a.ip
 		default:

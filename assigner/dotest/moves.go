@@ -56,6 +56,7 @@ func (s *Server) refusalLocked(a *address, target int) string {
 	for _, other := range s.addresses {
 		switch {
 		case other.ip.Is4() != a.ip.Is4() && !s.opts.OneAddress:
+			continue // A droplet can have one address of each family.
 		case other.holder == target:
 			return "Droplet already has a floating IP assigned."
 		case other.pending != nil && other.pending.target == target:

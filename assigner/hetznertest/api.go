@@ -125,7 +125,7 @@ func (s *Server) sendLocked(w http.ResponseWriter, f Fault, status int, body any
 		status = cmp.Or(f.Status, http.StatusInternalServerError)
 	case Empty:
 		status, body = http.StatusOK, struct{}{}
-	default:
+	default: // The other faults leave the answer as it is.
 	}
 	text, err := json.Marshal(body)
 	if err != nil {

@@ -63,7 +63,8 @@ func (s *Server) takeFaultLocked(r *http.Request) Fault {
 		if ok, _ := path.Match(cmp.Or(f.Path, r.URL.Path), r.URL.Path); !ok {
 			continue
 		}
-		if f.Count--; f.Count == 0 {
+		f.Count--
+		if f.Count == 0 {
 			s.faults = slices.Delete(s.faults, i, i+1)
 		}
 		return *f

@@ -82,7 +82,8 @@ func (w *World) add(ctx context.Context, b *Balancer) (err error) {
 	if err := b.makeHost(); err != nil {
 		return err
 	}
-	if b.disk, err = newDisk(ctx, filepath.Join(b.Dir, "disk")); err != nil {
+	b.disk, err = newDisk(ctx, filepath.Join(b.Dir, "disk"))
+	if err != nil {
 		return err
 	}
 	w.onClose(b.disk.close)
@@ -106,10 +107,12 @@ func (w *World) add(ctx context.Context, b *Balancer) (err error) {
 func priorityOf(number int) int { return 160 - 10*number }
 
 func (b *Balancer) makeHost() (err error) {
-	if b.host, err = b.world.newHost(b.Name); err != nil {
+	b.host, err = b.world.newHost(b.Name)
+	if err != nil {
 		return err
 	}
-	if b.port, err = b.world.Switch.Connect(b.host, "vpc"); err != nil {
+	b.port, err = b.world.Switch.Connect(b.host, "vpc")
+	if err != nil {
 		return err
 	}
 	return errors.Join(
@@ -222,7 +225,8 @@ func (b *Balancer) StartDaemon(ctx context.Context) error {
 		return nil
 	}
 	var err error
-	if b.daemon, err = b.world.system.Start(b); err != nil {
+	b.daemon, err = b.world.system.Start(b)
+	if err != nil {
 		return err
 	}
 	if err := b.world.system.Answers(ctx, b); err != nil {

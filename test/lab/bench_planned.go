@@ -67,7 +67,8 @@ func (l *Lab) planned(ctx context.Context, b Bench, r *report.Results) (err erro
 	}
 	o := Options{Binary: l.Binary, Self: l.Self, Balancers: 3, Seed: l.Seed}
 	if slices.ContainsFunc(moves, func(m plannedMove) bool { return m.upgraded }) {
-		if o.Next, err = l.build(ctx, variant.Next()); err != nil {
+		o.Next, err = l.build(ctx, variant.Next())
+		if err != nil {
 			return err
 		}
 		defer func() { _ = os.Remove(o.Next) }()

@@ -23,7 +23,8 @@ func (s Bridged) Start(b *Balancer) (*sandbox.Process, error) {
 			return nil, err
 		}
 		defer log.Close()
-		if b.bridge, err = b.start(-10, log, nil, b.program(), "--config", b.configFile(), "bridge"); err != nil {
+		b.bridge, err = b.start(-10, log, nil, b.program(), "--config", b.configFile(), "bridge")
+		if err != nil {
 			return nil, err
 		}
 	}

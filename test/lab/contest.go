@@ -55,7 +55,8 @@ func (c *contest) renew(ctx context.Context) (err error) {
 	o := Options{Binary: c.lab.Binary, Self: c.lab.Self, AssignIP: c.lab.AssignIP, Balancers: 3, Seed: c.lab.Seed}
 	for range 3 { // a system that flaps may not even settle at its start
 		c.world.Close()
-		if c.world, err = NewWorld(ctx, o, c.system); err != nil {
+		c.world, err = NewWorld(ctx, o, c.system)
+		if err != nil {
 			return err
 		}
 		starting, cancel := context.WithTimeout(ctx, benchStart)

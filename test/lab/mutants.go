@@ -52,7 +52,8 @@ func (l *Lab) mutant(ctx context.Context, v variant.Variant, p play) error {
 		p.options(&o)
 	}
 	var err error
-	if o.Binary, err = l.build(ctx, v); err != nil {
+	o.Binary, err = l.build(ctx, v)
+	if err != nil {
 		return err
 	}
 	defer func() { _ = os.Remove(o.Binary) }()
@@ -72,7 +73,8 @@ func (l *Lab) mutant(ctx context.Context, v variant.Variant, p play) error {
 func (l *Lab) control(ctx context.Context, o Options, p play) (err error) {
 	o.Binary = l.Binary
 	if o.Stepped {
-		if o.Binary, err = l.build(ctx, variant.SteppedClock()); err != nil {
+		o.Binary, err = l.build(ctx, variant.SteppedClock())
+		if err != nil {
 			return err
 		}
 		defer func() { _ = os.Remove(o.Binary) }()

@@ -157,13 +157,15 @@ func (l *Lab) part(ctx context.Context, number int, p Part) (suffered int, err e
 		defer func() { _ = os.Remove(previous) }()
 		o.Binary, o.Next = previous, o.Binary
 	} else if upgraded {
-		if o.Next, err = l.build(ctx, variant.Next()); err != nil {
+		o.Next, err = l.build(ctx, variant.Next())
+		if err != nil {
 			return 0, err
 		}
 		defer func() { _ = os.Remove(o.Next) }()
 	}
 	if o.Stepped {
-		if o.Binary, err = l.build(ctx, variant.SteppedClock()); err != nil {
+		o.Binary, err = l.build(ctx, variant.SteppedClock())
+		if err != nil {
 			return 0, err
 		}
 		defer func() { _ = os.Remove(o.Binary) }()

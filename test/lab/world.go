@@ -131,7 +131,8 @@ func (w *World) Close() {
 }
 
 func (w *World) makeDir(context.Context) (err error) {
-	if w.Dir, err = newDir(); err != nil {
+	w.Dir, err = newDir()
+	if err != nil {
 		return err
 	}
 	w.onClose(func() { removeDir(w.Dir) })
@@ -148,7 +149,8 @@ func (w *World) newHost(name string) (*wire.Host, error) {
 }
 
 func (w *World) makeNetwork(context.Context) (err error) {
-	if w.cloudHost, err = w.newHost("cloud"); err != nil {
+	w.cloudHost, err = w.newHost("cloud")
+	if err != nil {
 		return err
 	}
 	w.Switch = wire.NewSwitch(w.opts.Seed)

@@ -144,7 +144,8 @@ func (g *graph[S, M]) settles(atRest func(S) string, counts func(from, to S) boo
 			if counts(g.states[at], g.states[g.fair[at]]) {
 				total++
 			}
-			if cost[at] = total; total > limit {
+			cost[at] = total
+			if total > limit {
 				return g.fairTrace(fmt.Sprintf("I6: it settles only after %d orders", total), at)
 			}
 		}

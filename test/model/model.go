@@ -260,7 +260,8 @@ func (c *cluster) decision(s state, i uint8, out emit) {
 func (c *cluster) transfer(s state, i uint8, out emit) {
 	n := &s.node[i]
 	to := n.request
-	if n.request = none; able(c.member(to, n.knows(i, to))) {
+	n.request = none
+	if able(c.member(to, n.knows(i, to))) {
 		n.add(func(r *record) { r.order, r.accepted, r.pinned = to, false, to })
 	}
 	out(event{text: "{a} accepts the transfer to {b}", a: i, b: to}, s, "")

@@ -200,7 +200,8 @@ func (c *court) countRepairs(group []move, until time.Duration) {
 		if apart {
 			leader = fmt.Sprintf("%s in epoch %d", w.Node, w.Epoch)
 		}
-		if writes[leader]++; writes[leader] == len(group)+1 {
+		writes[leader]++
+		if writes[leader] == len(group)+1 {
 			c.complain("P4", w.Accepted, "%d writes by %s, the last by %s, for %d deviations since %v",
 				writes[leader], leader, w.Node, len(group), round(first))
 		}

@@ -102,10 +102,12 @@ func (c *court) tally(s spell) (t Tally, first Request) {
 		t.Requests++
 		switch {
 		case r.OK:
+			continue
 		case slices.ContainsFunc(turns, r.underWay):
 			t.Cut++
 		default:
-			if t.Failed++; t.Failed == 1 {
+			t.Failed++
+			if t.Failed == 1 {
 				first = r
 			}
 		}

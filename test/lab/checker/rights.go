@@ -36,7 +36,7 @@ func (c *court) writers() {
 		leaders[w.Epoch] = w.Node
 		tk := c.proof[i]
 		switch {
-		case tk == nil && c.killedAfter(w):
+		case tk == nil && c.killedAfter(w): // The daemon may have died before it logged its ticket.
 		case tk == nil:
 			c.complain("P1", w.Arrived, "the write by %s in epoch %d has no valid ticket", w.Node, w.Epoch)
 		case w.Epoch < epoch && w.Held == 0 && !c.held(w.Node, tk.Granted, w.Arrived):

@@ -23,7 +23,8 @@ const (
 // CompareCost runs two sites at rest side by side, one with the last release, and says how much processor time the three
 // daemons and bridges of each site use.
 func (l *Lab) CompareCost(ctx context.Context) (err error) {
-	if l.secret, err = peernet.GenerateSecret(); err != nil {
+	l.secret, err = peernet.GenerateSecret()
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -33,7 +34,8 @@ func (l *Lab) CompareCost(ctx context.Context) (err error) {
 	var sites []*site
 	for _, lab := range []*Lab{l, &older} {
 		s := &site{Setup: Setup{Bridge: true}, lab: lab, network: DigitalOcean, ctx: ctx}
-		if s.dir, err = os.MkdirTemp(l.Dir, ""); err != nil {
+		s.dir, err = os.MkdirTemp(l.Dir, "")
+		if err != nil {
 			return err
 		}
 		defer func() { cancel(); s.close() }()

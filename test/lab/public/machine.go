@@ -45,7 +45,8 @@ func (s *site) addMachine(number int) (err error) {
 	if err := os.Chown(m.folder, nobody, nobody); err != nil {
 		return err
 	}
-	if m.host, err = s.newHost(m.name); err != nil {
+	m.host, err = s.newHost(m.name)
+	if err != nil {
 		return err
 	}
 	if err := wire.Veth(s.router, "vpc-"+m.name, m.host, "eth1"); err != nil {
@@ -91,7 +92,8 @@ func (m *machine) configurePublicSide() {
 
 // addContainer makes a network namespace for HAProxy, and forwards the ports there as Docker does.
 func (m *machine) addContainer() (err error) {
-	if m.container, err = m.newHost(m.name + "-container"); err != nil {
+	m.container, err = m.newHost(m.name + "-container")
+	if err != nil {
 		return err
 	}
 	if err := wire.Veth(m.host, "docker0", m.container, "eth0"); err != nil {

@@ -85,7 +85,8 @@ func (t Trial) NeedsOlder() bool { return t.Play.setup.Older != "" }
 
 // Run plays the trials, and fills in what has happened. The error lists the trials in which buoy has not done what it must.
 func (l *Lab) Run(ctx context.Context, trials []Trial) (err error) {
-	if l.secret, err = peernet.GenerateSecret(); err != nil {
+	l.secret, err = peernet.GenerateSecret()
+	if err != nil {
 		return err
 	}
 	errs := make([]error, len(trials))

@@ -180,10 +180,12 @@ func (s *site) serve(h *wire.Host, address string, handler http.Handler) {
 
 // build makes the network and the machines. Nothing runs on the machines yet.
 func (s *site) build() (err error) {
-	if s.router, err = s.newHost("router"); err != nil {
+	s.router, err = s.newHost("router")
+	if err != nil {
 		return err
 	}
-	if s.internet, err = s.newHost("internet"); err != nil {
+	s.internet, err = s.newHost("internet")
+	if err != nil {
 		return err
 	}
 	if err := wire.Veth(s.router, "wan", s.internet, "wan"); err != nil {

@@ -109,7 +109,7 @@ func store(f *os.File, value int64) error {
 		return err
 	}
 	switch info.Size() {
-	case clockSize:
+	case clockSize: // The file has been prepared before.
 	case 0:
 		if err := f.Truncate(clockSize); err != nil {
 			return err

@@ -45,10 +45,12 @@ func NewHost(name string) (*Host, error) {
 
 // create moves the calling thread into the new namespace.
 func (h *Host) create() (err error) {
-	if h.ns, err = netns.NewNamed(h.Name); err != nil {
+	h.ns, err = netns.NewNamed(h.Name)
+	if err != nil {
 		return err
 	}
-	if h.nl, err = netlink.NewHandle(unix.NETLINK_ROUTE); err != nil {
+	h.nl, err = netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
 		return fmt.Errorf("open netlink: %w", err)
 	}
 	return h.up("lo")
