@@ -14,35 +14,36 @@ import (
 )
 
 const (
-	codeBytes = 16 // random, and followed by a check byte
+	codeBytes = 16 // the random bytes of a code; a check byte follows them
 
-	// codeLabel separates what is derived from a code from what is derived from a secret. No cluster has this name.
+	// codeLabel keeps the keys derived from a code apart from the keys derived from a secret. It stands in for the cluster
+	// name, and no cluster can have this name.
 	codeLabel = "\x00invitation"
-	// codeHolder is the name in the certificates of both ends of an invitation.
-	codeHolder = "invitation"
+	// codeCommonName is the name in the certificates of both ends of an invitation.
+	codeCommonName = "invitation"
 )
 
-// codeText is base 32 without I, L, O and U, which people misread.
-var codeText = base32.NewEncoding("0123456789ABCDEFGHJKMNPQRSTVWXYZ").WithPadding(base32.NoPadding)
+// codeEncoding is base 32 without I, L, O and U, which people misread.
+var codeEncoding = base32.NewEncoding("0123456789ABCDEFGHJKMNPQRSTVWXYZ").WithPadding(base32.NoPadding)
 
 // newCode returns 128 random bits, and their text in groups of four characters.
 func newCode() (key []byte, text string) {
 	key = make([]byte, codeBytes)
 	_, _ = rand.Read(key) // never fails
 	var groups []string
-	for group := range slices.Chunk([]byte(codeText.EncodeToString(append(key, checkByte(key)))), 4) {
+	for group := range slices.Chunk([]byte(codeEncoding.EncodeToString(append(key, checkByte(key)))), 4) {
 		groups = append(groups, string(group))
 	}
 	return key, strings.Join(groups, "-")
 }
 
-// checkByte tells a typing error from a code that is unknown.
+// checkByte returns the checksum of a code. With it, a typing error can be told from an unknown code.
 func checkByte(key []byte) byte {
 	sum := sha256.Sum256(key)
 	return sum[0]
 }
 
-// WithAddress returns the code with the address (host:port) of a member that takes it. The address is neither secret nor
+// WithAddress appends to a code the address (host:port) of a member that accepts the code. The address is neither secret nor
 // trusted: the member there has to prove that it knows the code.
 func WithAddress(code, address string) string { return code + "@" + address }
 
@@ -52,18 +53,19 @@ func AddressIn(code string) string {
 	return strings.TrimSpace(address)
 }
 
-// IsCode reports whether text is a code.
+// IsCode reports whether text is a well-formed invitation code.
 func IsCode(text string) bool {
-	_, ok := readCode(text)
+	_, ok := parseCode(text)
 	return ok
 }
 
-// readCode returns the key of a code as people type it: in any case, with O for 0 and I or L for 1, with or without
-// dashes, spaces and an address.
-func readCode(text string) (key []byte, ok bool) {
+// parseCode returns the key of a code as people type it: in any case, with O for 0 and I or L for 1, with or without dashes,
+// spaces and an address.
+func parseCode(text string) (key []byte, ok bool) {
 	text, _, _ = strings.Cut(text, "@")
-	data, err := codeText.DecodeString(strings.Map(func(r rune) rune {
-		switch r = unicode.ToUpper(r); {
+	data, err := codeEncoding.DecodeString(strings.Map(func(r rune) rune {
+		r = unicode.ToUpper(r)
+		switch {
 		case r == 'O':
 			return '0'
 		case r == 'I' || r == 'L':
@@ -80,13 +82,15 @@ func readCode(text string) (key []byte, ok bool) {
 	return key, data[codeBytes] == checkByte(key)
 }
 
-// codeProof is what both ends derive from a code to prove that they have it. The code itself is never sent.
+// codeProof holds the certificates that both ends derive from a code to prove that they know it. The code itself is never
+// sent.
 type codeProof struct {
 	serverName string // sent in clear, so that the member finds the invitation
 	roots      *x509.CertPool
 	leaf       *tls.Certificate
 }
 
+// deriveProof derives a server name, a certificate authority and a certificate from the key of a code.
 func deriveProof(key []byte) (codeProof, error) {
 	name, err := hkdf.Key(sha256.New, key, nil, codeLabel+" name", 8)
 	if err != nil {
@@ -97,14 +101,14 @@ func deriveProof(key []byte) (codeProof, error) {
 		return codeProof{}, err
 	}
 	cluster := hex.EncodeToString(name)
-	proof := codeProof{serverName: dnsName(codeHolder, cluster), roots: x509.NewCertPool()}
+	proof := codeProof{serverName: dnsName(codeCommonName, cluster), roots: x509.NewCertPool()}
 	proof.roots.AddCert(ca)
-	proof.leaf, err = issue(ca, caKey, cluster, codeHolder)
+	proof.leaf, err = issueCertificate(ca, caKey, cluster, codeCommonName)
 	return proof, err
 }
 
-// config returns the TLS configuration of either end.
-func (c codeProof) config() *tls.Config {
+// tlsConfig returns the TLS configuration for an invitation. The member and the new machine use the same configuration.
+func (c codeProof) tlsConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             []string{protoInvite},

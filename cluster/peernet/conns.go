@@ -7,25 +7,26 @@ import (
 )
 
 const (
-	// maxPerSource is how many connections are accepted from one address. All come from members, which use less than ten.
+	// maxPerSource is how many connections are accepted from one address. Only members get this far, and a member uses fewer
+	// than ten.
 	maxPerSource = 64
-	// endTogether is how far apart the ends of two streams may be if the peer's process has died. Its kernel closes all at
-	// once, but a busy machine notices that late.
-	endTogether = 250 * time.Millisecond
+	// streamEndWindow is how far apart two streams may end and still suggest that the peer's process has died. The peer's
+	// kernel closes all streams at once, but a busy machine notices that late.
+	streamEndWindow = 250 * time.Millisecond
 )
 
-// conns are the connections of a port.
-type conns struct {
+// connSet tracks the connections of a port.
+type connSet struct {
 	maxPerSource int
 
-	mu         sync.Mutex            // also protects conn.streaming
-	all        map[*conn]bool        // true once the greeting is finished
-	ended      map[string]time.Time  // when a raft stream of each peer has last ended
-	lastClosed func(serverID string) // see OnLastStreamClosed
+	mu            sync.Mutex            // also protects conn.streaming
+	all           map[*conn]bool        // true once the greeting is finished
+	lastStreamEnd map[string]time.Time  // when a raft stream of each peer has last ended
+	onLastClosed  func(serverID string) // see OnLastStreamClosed
 }
 
-// reserve adds an accepted connection before its greeting, or returns an error if there are too many from its source.
-func (s *conns) reserve(c *conn) error {
+// reserve counts an accepted connection before its greeting. It returns an error if the source has too many connections.
+func (s *connSet) reserve(c *conn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	fromSource := 0
@@ -41,29 +42,31 @@ func (s *conns) reserve(c *conn) error {
 	return nil
 }
 
-// open adds c after its greeting.
-func (s *conns) open(c *conn) {
+// markOpen records that the greeting of c is finished. It adds c if c was dialled, and so has not been reserved.
+func (s *connSet) markOpen(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.all[c], c.streaming = true, c.proto == protoRaft && c.source.IsValid()
+	s.all[c] = true
+	c.streaming = c.proto == protoRaft && c.source.IsValid()
 }
 
-func (s *conns) remove(c *conn) {
+func (s *connSet) remove(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.all, c)
 }
 
-// streamEnded records that the raft stream c has ended. It calls OnLastStreamClosed's function if no other one of the peer
-// is open, and another one has ended just before.
-func (s *conns) streamEnded(c *conn) {
+// handleStreamEnd records that the raft stream c has ended. It calls the function given to OnLastStreamClosed if c was the
+// peer's last stream and another stream of the peer has ended just before.
+func (s *connSet) handleStreamEnd(c *conn) {
 	if call := s.recordEnd(c); call != nil {
 		call(c.peer)
 	}
 }
 
-// recordEnd returns the function that streamEnded has to call; nil if none.
-func (s *conns) recordEnd(c *conn) func(serverID string) {
+// recordEnd marks the stream c as ended. It returns the callback that is now due, or nil, so that the caller can call it
+// without the mutex.
+func (s *connSet) recordEnd(c *conn) func(serverID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !c.streaming {
@@ -73,17 +76,17 @@ func (s *conns) recordEnd(c *conn) func(serverID string) {
 	if c.expired.Load() { // closed by Replace
 		return nil
 	}
-	together := time.Since(s.ended[c.peer]) < endTogether
-	s.ended[c.peer] = time.Now()
-	if !together || s.streams(c.peer) > 0 {
+	together := time.Since(s.lastStreamEnd[c.peer]) < streamEndWindow
+	s.lastStreamEnd[c.peer] = time.Now()
+	if !together || s.countStreams(c.peer) > 0 {
 		return nil
 	}
-	return s.lastClosed
+	return s.onLastClosed
 }
 
-// streams returns how many raft streams the peer has opened that have not ended. Dialled ones do not count: raft
-// reads them only after a request, and would notice their end too late. The caller holds the mutex.
-func (s *conns) streams(peer string) int {
+// countStreams returns how many open raft streams the peer has dialled. Streams that this node has dialled do not count:
+// raft reads them only after a request, and would notice their end too late. The caller holds the mutex.
+func (s *connSet) countStreams(peer string) int {
 	n := 0
 	for c := range s.all {
 		if c.streaming && c.peer == peer {
@@ -94,17 +97,19 @@ func (s *conns) streams(peer string) int {
 }
 
 // OnLastStreamClosed sets the function that is called after all raft streams from a peer have ended at the same time; nil
-// removes it. This is only a hint that the peer has died. A leader has two streams to each member, but after a reset of
-// one it takes seconds to replace it; so the end of a single stream says nothing. f must not block.
+// removes the function. f must not block.
+//
+// The call is only a hint that the peer has died. The end of a single stream is not reported: a leader has two streams to
+// each member, but takes seconds to replace a stream that was reset, so a live leader may have just one.
 func (p *Port) OnLastStreamClosed(f func(serverID string)) {
 	p.conns.mu.Lock()
 	defer p.conns.mu.Unlock()
-	p.conns.lastClosed = f
+	p.conns.onLastClosed = f
 }
 
 // HasStreamFrom reports whether a raft stream from serverID to this node is open.
 func (p *Port) HasStreamFrom(serverID string) bool {
 	p.conns.mu.Lock()
 	defer p.conns.mu.Unlock()
-	return p.conns.streams(serverID) > 0
+	return p.conns.countStreams(serverID) > 0
 }

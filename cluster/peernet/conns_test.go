@@ -80,23 +80,23 @@ func TestOnLastStreamClosedAfterTheLastStream(t *testing.T) {
 func TestTheEndOfASingleStreamIsNoSign(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gone := 0
-		s := conns{all: map[*conn]bool{}, ended: map[string]time.Time{}, lastClosed: func(string) { gone++ }}
+		s := connSet{all: map[*conn]bool{}, lastStreamEnd: map[string]time.Time{}, onLastClosed: func(string) { gone++ }}
 		open := func() *conn {
 			c := &conn{peer: "lb1", streaming: true}
 			s.all[c] = true
 			return c
 		}
 		first, second := open(), open()
-		s.streamEnded(first)
+		s.handleStreamEnd(first)
 		time.Sleep(2 * time.Second)
-		s.streamEnded(second)
+		s.handleStreamEnd(second)
 		if gone != 0 {
 			t.Error("two resets, one after the other, count as the end of the peer")
 		}
 		time.Sleep(2 * time.Second)
 		first, second = open(), open()
-		s.streamEnded(first)
-		s.streamEnded(second)
+		s.handleStreamEnd(first)
+		s.handleStreamEnd(second)
 		if gone != 1 {
 			t.Errorf("the end of both streams was reported %d times, want once", gone)
 		}

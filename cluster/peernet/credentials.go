@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// caLabel separates this use of the secret from others. Nodes with another label cannot connect.
+// caLabel separates the derivation of the CA from other uses of the secret. Nodes with another label cannot connect.
 const caLabel = "buoy/1 cluster CA\x00"
 
 // Certificates derived from the secret are valid at any time, so that a member with a wrong clock can still connect.
@@ -24,24 +24,25 @@ var (
 	validUntil = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 )
 
-// credentials are the certificates that a node presents and accepts. They are replaced as a whole, so that a
-// handshake never mixes two of them.
+// credentials are the certificates that a node presents and accepts. They are replaced as a whole, so that a handshake never
+// mixes old and new certificates.
 type credentials struct {
-	pki   bool // the operator's own certificates, without a ServerID: both ends send theirs
+	pki   bool // true for the operator's own certificates, which contain no ServerID
 	roots *x509.CertPool
-	leaf  *tls.Certificate // this node's
+	leaf  *tls.Certificate // this node's certificate
 }
 
-// credentials returns the credentials of serverID. The first secret signs; all are accepted.
-func (s Secrets) credentials(cluster, serverID string) (*credentials, error) {
+// newCredentials returns the credentials of serverID. The first secret signs the node's certificate, and certificates signed
+// by any of the secrets are accepted.
+func (s Secrets) newCredentials(cluster, serverID string) (*credentials, error) {
 	if s.pki != nil {
 		return s.pki(), nil
 	}
-	if len(s.all()) == 0 {
+	if len(s.allKeys()) == 0 {
 		return nil, errors.New("cluster secret: is missing")
 	}
 	c := &credentials{roots: x509.NewCertPool()}
-	for _, secret := range s.all() {
+	for _, secret := range s.allKeys() {
 		ca, key, err := deriveCA(secret, cluster)
 		if err != nil {
 			return nil, fmt.Errorf("derive the cluster's certificate authority: %w", err)
@@ -50,7 +51,8 @@ func (s Secrets) credentials(cluster, serverID string) (*credentials, error) {
 		if c.leaf != nil {
 			continue
 		}
-		if c.leaf, err = issue(ca, key, cluster, serverID); err != nil {
+		c.leaf, err = issueCertificate(ca, key, cluster, serverID)
+		if err != nil {
 			return nil, fmt.Errorf("issue our certificate: %w", err)
 		}
 	}
@@ -86,8 +88,8 @@ func deriveCA(secret []byte, cluster string) (*x509.Certificate, ed25519.Private
 	return cert, key, err
 }
 
-// issue returns a certificate for serverID with a new key.
-func issue(ca *x509.Certificate, caKey ed25519.PrivateKey, cluster, serverID string) (*tls.Certificate, error) {
+// issueCertificate returns a certificate for serverID with a new key.
+func issueCertificate(ca *x509.Certificate, caKey ed25519.PrivateKey, cluster, serverID string) (*tls.Certificate, error) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -107,14 +109,14 @@ func issue(ca *x509.Certificate, caKey ed25519.PrivateKey, cluster, serverID str
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, nil
 }
 
-// accept reports whether the peer's certificates were acceptable at that time. A connection does not end because they
-// have expired since.
-func (c *credentials) accept(peer []*x509.Certificate, at time.Time) bool {
-	return verify(peer, c.roots, at, x509.ExtKeyUsageAny) == nil
+// acceptsChain reports whether the peer's certificates were acceptable at the given time. Callers pass the start of a
+// connection, so that the connection is not closed because a certificate has expired since.
+func (c *credentials) acceptsChain(peer []*x509.Certificate, at time.Time) bool {
+	return checkChain(peer, c.roots, at, x509.ExtKeyUsageAny) == nil
 }
 
-// kind returns, for an error, what the members have in common.
-func (c *credentials) kind() string {
+// describeTrustRoot names what the members must have in common, for use in an error.
+func (c *credentials) describeTrustRoot() string {
 	if c.pki {
 		return "certificate authority"
 	}

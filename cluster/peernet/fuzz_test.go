@@ -55,7 +55,7 @@ func FuzzUnauthenticated(f *testing.F) {
 		go func() { _, _ = theirs.Write(data); _ = theirs.Close() }()
 		g := newHandshake(t.Context(), ours, netip.Addr{})
 		defer ours.Close()
-		if c, err := server.admit(g); err == nil {
+		if c, err := server.admitPeer(g); err == nil {
 			t.Errorf("%s was accepted with %q", c.peer, data)
 		}
 	})
@@ -93,7 +93,7 @@ func FuzzRaftStream(f *testing.F) {
 		}
 	}()
 	f.Fuzz(func(t *testing.T, data []byte) {
-		c, err := client.dial(t.Context(), protoRaft, server.addr, "lb1")
+		c, err := client.dialPeer(t.Context(), protoRaft, server.addr, "lb1")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,10 +16,10 @@ const (
 	maxLine         = 256 // bytes
 )
 
-// errNoGreeting is returned for a peer with the right secret that sends something else.
+// errNoGreeting is returned if a peer has the right secret but sends something other than a greeting.
 var errNoGreeting = errors.New("no greeting: not a buoy of this version")
 
-// writeGreeting accepts the peer, or refuses it if refusal is not nil.
+// writeGreeting tells the peer that it is accepted or, if refusal is not nil, why it is refused.
 func writeGreeting(w io.Writer, refusal error) error {
 	line := greetingOK
 	if refusal != nil {
@@ -29,6 +29,7 @@ func writeGreeting(w io.Writer, refusal error) error {
 	return err
 }
 
+// readGreeting reads the server's greeting. It returns the reason for a refusal, or "" if this node is accepted.
 func readGreeting(r io.Reader) (refusal string, err error) {
 	line, err := readLine(r)
 	if err != nil || line == greetingOK {
@@ -41,8 +42,8 @@ func readGreeting(r io.Reader) (refusal string, err error) {
 	return oneline.Clean(refusal), nil
 }
 
-// readLine reads byte by byte, because the bytes after the line belong to raft or HTTP. It cuts a line that is too
-// long.
+// readLine reads one line, and cuts it if it is too long. It reads byte by byte, because the bytes after the line belong to
+// raft or HTTP.
 func readLine(r io.Reader) (string, error) {
 	var line []byte
 	for b := make([]byte, 1); len(line) <= maxLine; line = append(line, b[0]) {
@@ -56,8 +57,8 @@ func readLine(r io.Reader) (string, error) {
 	return string(line), nil
 }
 
-// identifyServer returns the ServerID of the dialled server. If that is not wantID, the error is a *WrongPeerError;
-// an empty wantID accepts any. With an own PKI both ends send their IDs, the server first.
+// identifyServer returns the ServerID of the dialled server. If the ServerID is not wantID, the error is a *WrongPeerError;
+// an empty wantID accepts any server. With the operator's own certificates, both ends send their IDs, the server first.
 func (id *Identity) identifyServer(t *tls.Conn, address, wantID string) (peer string, err error) {
 	if !id.credentials.Load().pki {
 		return commonName(t.ConnectionState()), nil // checked in the handshake

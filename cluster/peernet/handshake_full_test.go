@@ -11,7 +11,7 @@ import (
 )
 
 func TestHandshakeRefusesWhatIsNotTLS(t *testing.T) {
-	random := make([]byte, maxDrain/2)
+	random := make([]byte, maxDiscardBytes/2)
 	_, _ = rand.Read(random)
 	for name, sent := range map[string][]byte{
 		"random bytes":   random,

@@ -136,7 +136,7 @@ func dialRaw(t *testing.T, from, to string) net.Conn {
 func streamsOf(p *testPort, peer string) int {
 	p.conns.mu.Lock()
 	defer p.conns.mu.Unlock()
-	return p.conns.streams(peer)
+	return p.conns.countStreams(peer)
 }
 
 func openConns(p *testPort) int {

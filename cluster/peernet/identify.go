@@ -8,23 +8,24 @@ import (
 	"strings"
 )
 
-// Accepts returns an error if the member at address does not take a node with this identity for one of its cluster.
+// Accepts connects to the member at address, and returns an error unless the member accepts id as part of its cluster.
 func Accepts(ctx context.Context, id *Identity, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	c, err := (&Port{identity: id}).connect(ctx, protoAPI, address, "")
+	c, err := (&Port{identity: id}).connectAndGreet(ctx, protoAPI, address, "")
 	if err != nil {
 		return err
 	}
 	return c.Conn.Close()
 }
 
-// Identify returns the names that the node at address (host:port) and its cluster give themselves; "" if their certificates
-// are the operator's own. It needs no secret, and proves nothing. The error means that no buoy answers there.
+// Identify returns the node name and the cluster name in the certificate of the node at address (host:port). Both are "" if
+// the certificate is the operator's own. Identify needs no secret, and so cannot prove that the names are true. An error
+// means that no buoy answers there.
 func Identify(ctx context.Context, address string) (node, cluster string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	known := errors.New("that is all")
+	errIdentified := errors.New("handshake stopped after the server's certificate was read")
 	d := tls.Dialer{Config: &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{protoAPI}, InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
@@ -37,14 +38,14 @@ func Identify(ctx context.Context, address string) (node, cluster string, err er
 					node, cluster = id[:max(strings.LastIndex(id, "-"), 0)], strings.TrimSuffix(rest, ".buoy")
 				}
 			}
-			return known
+			return errIdentified
 		},
 	}}
 	conn, err := d.DialContext(ctx, "tcp", address)
 	if err == nil { // not reached: VerifyConnection always fails
 		_ = conn.Close()
 	}
-	if errors.Is(err, known) {
+	if errors.Is(err, errIdentified) {
 		err = nil
 	}
 	return node, cluster, err

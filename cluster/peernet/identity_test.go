@@ -26,7 +26,7 @@ func TestDerivedCAStaysTheSame(t *testing.T) {
 
 func caOf(t *testing.T, secret, cluster string) (*x509.Certificate, ed25519.PrivateKey) {
 	t.Helper()
-	ca, key, err := deriveCA(newSecrets(t, secret).all()[0], cluster)
+	ca, key, err := deriveCA(newSecrets(t, secret).allKeys()[0], cluster)
 	if err != nil {
 		t.Fatal(err)
 	}

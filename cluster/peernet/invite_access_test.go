@@ -21,7 +21,7 @@ func TestCodeOpensOnlyItsAnswer(t *testing.T) {
 				t.Fatal(err)
 			}
 			withCode := func(protocols ...string) *tls.Config {
-				c := proofOf(t, code).config()
+				c := proofOf(t, code).tlsConfig()
 				c.NextProtos, c.InsecureSkipVerify = protocols, true
 				return c
 			}
@@ -65,7 +65,7 @@ func TestChangedAddress(t *testing.T) {
 			return
 		}
 		defer c.Close()
-		stranger := proofOf(t, someCode).config()
+		stranger := proofOf(t, someCode).tlsConfig()
 		stranger.ClientAuth = tls.NoClientCert
 		text, _ := io.ReadAll(tls.Server(c, stranger))
 		heard <- text
@@ -91,7 +91,7 @@ func TestLogOfInvitations(t *testing.T) {
 	if lines := strings.Count(log, "\n"); lines != 2 || !strings.Contains(log, "name=?") {
 		t.Errorf("%d lines, want 2:\n%s", lines, log)
 	}
-	key, _ := readCode(code)
+	key, _ := parseCode(code)
 	for _, hidden := range []string{"s3cret", code, code[:9], strings.ReplaceAll(code, "-", ""), fmt.Sprintf("%x", key), base64.StdEncoding.EncodeToString(key)} {
 		if strings.Contains(log, hidden) {
 			t.Errorf("the log has %q", hidden)
@@ -112,7 +112,7 @@ func TestSlowInvitations(t *testing.T) {
 		t.Fatal(err)
 	}
 	code := invite(t, p, "secret")
-	silent := tls.Client(dialRaw(t, "127.0.0.1", p.addr), proofOf(t, code).config())
+	silent := tls.Client(dialRaw(t, "127.0.0.1", p.addr), proofOf(t, code).tlsConfig())
 	if err := silent.HandshakeContext(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -41,19 +41,19 @@ func LoadPKI(f PKI) (Secrets, error) {
 		return Secrets{}, certFile.Errorf(err, "does not match tls.key_file %s: %v", f.KeyFile, err)
 	}
 	own := &credentials{pki: true, roots: roots, leaf: &cert}
-	if err := own.check(certFile, f.CAFile); err != nil {
+	if err := own.checkOwnCertificate(certFile, f.CAFile); err != nil {
 		return Secrets{}, err
 	}
 	return Secrets{pki: func() *credentials { return own }}, nil
 }
 
-// check checks this node's certificate as the peers will, for both ends of a connection.
-func (c *credentials) check(file textfile.Private, caFile string) error {
+// checkOwnCertificate checks this node's certificate as the peers will, both as a server's and as a client's certificate.
+func (c *credentials) checkOwnCertificate(file textfile.Private, caFile string) error {
 	chain, err := x509.ParseCertificates(slices.Concat(c.leaf.Certificate...))
 	now := time.Now()
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		if err == nil {
-			err = verify(chain, c.roots, now, usage)
+			err = checkChain(chain, c.roots, now, usage)
 		}
 	}
 	var (
@@ -68,7 +68,7 @@ func (c *credentials) check(file textfile.Private, caFile string) error {
 			"put intermediate certificates below the node's own in tls.cert_file")
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return remedy.Add(file.Errorf(err, "holds a certificate that is valid from %s to %s, and the clock here says %s",
-			stamp(invalid.Cert.NotBefore), stamp(invalid.Cert.NotAfter), stamp(now)), "renew it, or set the clock")
+			formatMinute(invalid.Cert.NotBefore), formatMinute(invalid.Cert.NotAfter), formatMinute(now)), "renew it, or set the clock")
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
 		return remedy.Add(file.Errorf(err, "is not valid for both server and client"),
 			"issue it with extendedKeyUsage=serverAuth,clientAuth, or without that extension")
@@ -76,14 +76,15 @@ func (c *credentials) check(file textfile.Private, caFile string) error {
 	return file.Errorf(err, "%v", err)
 }
 
-// verify checks a peer's certificates, its own one first, but not the names in them.
-func verify(peer []*x509.Certificate, roots *x509.CertPool, at time.Time, usage x509.ExtKeyUsage) error {
-	others := x509.NewCertPool()
+// checkChain checks that a chain of certificates, the leaf first, leads to one of the roots. It does not check the names in
+// the certificates.
+func checkChain(peer []*x509.Certificate, roots *x509.CertPool, at time.Time, usage x509.ExtKeyUsage) error {
+	intermediates := x509.NewCertPool()
 	for _, cert := range peer[1:] {
-		others.AddCert(cert)
+		intermediates.AddCert(cert)
 	}
 	_, err := peer[0].Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: others, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{usage},
+		Roots: roots, Intermediates: intermediates, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{usage},
 	})
 	return err
 }

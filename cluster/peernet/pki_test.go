@@ -136,7 +136,7 @@ func TestOwnPKI(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				checkStream(t, conn, accept(t, server.layerOf(proto)))
+				checkStream(t, conn, accept(t, server.listenerFor(proto)))
 			})
 		}
 	}
@@ -171,7 +171,7 @@ func TestReplaceOwnPKI(t *testing.T) {
 	if err := server.Replace(loadPKI(t, before.issue(t, nil, after))); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(server.stale()); n != 0 {
+	if n := len(server.findStaleConns()); n != 0 {
 		t.Errorf("%d connections to close after a renewal", n)
 	}
 	checkStream(t, conn, accepted)

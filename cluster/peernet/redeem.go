@@ -13,19 +13,19 @@ import (
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
-// redeemTimeout is for the whole exchange, at the new machine.
+// redeemTimeout limits the whole exchange, as seen from the new machine.
 const redeemTimeout = dialTimeout + answerTimeout
 
 // Redeem proves the code to the member at address (host:port) and returns its answer. It needs neither a secret nor a
 // daemon, and may be repeated on the same machine. Unless ctx ends, the error wraps an *InviteError. For a code that has an
 // address, see [AddressIn].
 func Redeem(ctx context.Context, address, code string, request InviteRequest) (answer InviteAnswer, err error) {
-	key, ok := readCode(code)
+	key, ok := parseCode(code)
 	if !ok {
 		return answer, &InviteError{Reason: CodeMistyped}
 	}
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		return answer, (&InviteError{Reason: CodeAlone}).advise("")
+		return answer, (&InviteError{Reason: CodeAlone}).addRemedy("")
 	}
 	proof, err := deriveProof(key)
 	if err != nil {
@@ -37,11 +37,11 @@ func Redeem(ctx context.Context, address, code string, request InviteRequest) (a
 	if err != nil {
 		err = &InviteError{Reason: MemberSilent, Err: err}
 	} else {
-		answer, err = proof.redeem(limited, raw, request)
+		answer, err = proof.fetchAnswer(limited, raw, request)
 		_ = raw.Close()
 	}
 	if refused, ok := errors.AsType[*InviteError](err); ok {
-		err = refused.advise(address)
+		err = refused.addRemedy(address)
 	}
 	if ctx.Err() != nil {
 		err = ctx.Err()
@@ -49,14 +49,14 @@ func Redeem(ctx context.Context, address, code string, request InviteRequest) (a
 	return answer, err
 }
 
-// redeem returns the answer of the member at the other end of raw.
-func (c codeProof) redeem(ctx context.Context, raw net.Conn, request InviteRequest) (InviteAnswer, error) {
+// fetchAnswer proves the code to the member at the other end of raw, and returns the member's answer.
+func (c codeProof) fetchAnswer(ctx context.Context, raw net.Conn, request InviteRequest) (InviteAnswer, error) {
 	defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })()
-	t := tls.Client(raw, c.config())
+	t := tls.Client(raw, c.tlsConfig())
 	if err := t.HandshakeContext(ctx); err != nil {
-		return InviteAnswer{}, explainRedeem(err)
+		return InviteAnswer{}, explainRedeemError(err)
 	}
-	reply, err := ask(t, request)
+	reply, err := exchangeInviteMessages(t, request)
 	switch {
 	case err != nil:
 		return InviteAnswer{}, &InviteError{Reason: MemberFails, Detail: "stopped in the middle of its answer: try again", Err: err}
@@ -66,8 +66,9 @@ func (c codeProof) redeem(ctx context.Context, raw net.Conn, request InviteReque
 	return reply.Answer, nil
 }
 
-// ask sends the request and returns the reply.
-func ask(t *tls.Conn, request InviteRequest) (reply inviteReply, err error) {
+// exchangeInviteMessages sends the request and returns the reply, with unprintable characters removed from the texts that
+// may be shown.
+func exchangeInviteMessages(t *tls.Conn, request InviteRequest) (reply inviteReply, err error) {
 	text, err := json.Marshal(request)
 	if err != nil {
 		return reply, err

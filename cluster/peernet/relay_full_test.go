@@ -29,7 +29,7 @@ func TestCodeOfAnotherMember(t *testing.T) {
 
 	proof := proofOf(t, code) // its name is sent in clear, and opens nothing
 	proof.leaf = proofOf(t, someCode).leaf
-	if answer, err := proof.redeem(t.Context(), dialRaw(t, "127.0.0.1", lb2.addr), InviteRequest{}); err == nil {
+	if answer, err := proof.fetchAnswer(t.Context(), dialRaw(t, "127.0.0.1", lb2.addr), InviteRequest{}); err == nil {
 		t.Errorf("the name of a code is enough for %+v", answer)
 	}
 }

@@ -65,7 +65,7 @@ func TestInventedCodes(t *testing.T) {
 		flood.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				c := dialRaw(t, fmt.Sprintf("127.0.1.%d", i+1), lb2.addr)
-				name := dnsName(codeHolder, fmt.Sprintf("%08x%08x", i, n))
+				name := dnsName(codeCommonName, fmt.Sprintf("%08x%08x", i, n))
 				_ = tls.Client(c, &tls.Config{ServerName: name, NextProtos: []string{protoInvite}}).HandshakeContext(ctx)
 				_ = c.Close()
 				refused.Add(1)
@@ -78,7 +78,7 @@ func TestInventedCodes(t *testing.T) {
 	getIn(t, lb2, code)
 	connect(t, lb1, lb2)
 	waitUntil(t, enough(100), func() string { return "the flood has ended" })
-	if n, most := asked.Load(), int64(time.Since(began)/askInterval)+1; n > most {
+	if n, most := asked.Load(), int64(time.Since(began)/inviterQueryInterval)+1; n > most {
 		t.Errorf("lb2 has asked the others %d times for %d machines, want %d times at most", n, refused.Load(), most)
 	}
 }

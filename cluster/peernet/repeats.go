@@ -11,77 +11,79 @@ import (
 )
 
 const (
-	repeatInterval = time.Minute
-	maxRepeats     = 256 // kinds of messages in memory
+	repeatInterval  = time.Minute
+	maxMessageKinds = 256 // how many kinds of messages are remembered
 )
 
-// repeats counts messages, so that each kind is logged once a minute. It is safe for concurrent use.
-type repeats struct {
+// logLimiter counts messages, so that each kind is logged once a minute. It is safe for concurrent use.
+type logLimiter struct {
 	mu    sync.Mutex
-	kinds map[string]repeat
+	kinds map[string]messageCount
 }
 
-// repeat has the messages of one kind since the last one that was logged.
-type repeat struct {
-	count  int
-	logged time.Time
+// messageCount says when a message of one kind was last logged, and how often it has occurred since.
+type messageCount struct {
+	count    int
+	loggedAt time.Time
 }
 
-// add counts a message. It returns their number since the last one that was logged if this one is to be logged, else 0.
-// If there are too many kinds at the same time, further ones count as one.
-func (r *repeats) add(kind string) int {
+// countMessage counts a message. If the message should be logged, it returns how often its kind has occurred since it was
+// last logged; otherwise it returns 0. Kinds beyond maxMessageKinds share one counter.
+func (r *logLimiter) countMessage(kind string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
-	if _, known := r.kinds[kind]; !known && len(r.kinds) >= maxRepeats {
-		maps.DeleteFunc(r.kinds, func(_ string, old repeat) bool { return now.Sub(old.logged) >= repeatInterval })
-		if len(r.kinds) >= maxRepeats {
+	if _, known := r.kinds[kind]; !known && len(r.kinds) >= maxMessageKinds {
+		maps.DeleteFunc(r.kinds, func(_ string, old messageCount) bool { return now.Sub(old.loggedAt) >= repeatInterval })
+		if len(r.kinds) >= maxMessageKinds {
 			kind = ""
 		}
 	}
 	m := r.kinds[kind]
 	m.count++
-	if now.Sub(m.logged) < repeatInterval {
+	if now.Sub(m.loggedAt) < repeatInterval {
 		r.kinds[kind] = m
 		return 0
 	}
-	r.kinds[kind] = repeat{logged: now}
+	r.kinds[kind] = messageCount{loggedAt: now}
 	return m.count
 }
 
 // logRefusal logs why a connection was refused.
 func (p *Port) logRefusal(source netip.Addr, reason error) {
-	if count := p.refusals.add(source.String()); count > 0 {
+	if count := p.refusals.countMessage(source.String()); count > 0 {
 		p.logger.Warn("refused a peer", "from", source, "count", count, "reason", reason)
 	}
 }
 
-// quietLogger is the logger of raft, which logs each failed heartbeat, several times a second.
+// quietLogger limits the messages of raft, which would log each failed heartbeat, several times a second.
 type quietLogger struct {
 	hclog.Logger // silent, for the levels below Warn
 	out          hclog.Logger
-	errors       hclog.Level // of errors that are not about a member
-	repeats      *repeats
+	errorLevel   hclog.Level // the level for errors that are not about a member
+	limiter      *logLimiter
 }
 
-// DropRepeats returns a logger that passes on each of raft's warnings and errors once a minute, the errors at the level
-// errors. Warnings and what is about a member are for debugging: the node itself logs which members do not answer.
-func DropRepeats(l hclog.Logger, errors hclog.Level) hclog.Logger {
-	return &quietLogger{Logger: hclog.NewNullLogger(), out: l, errors: errors, repeats: &repeats{kinds: map[string]repeat{}}}
+// DropRepeats returns a logger that passes on each of raft's warnings and errors once a minute. Errors are logged at
+// errorLevel. Warnings, and all messages about a member, are logged at level Debug: the node itself logs which members do
+// not answer.
+func DropRepeats(l hclog.Logger, errorLevel hclog.Level) hclog.Logger {
+	return &quietLogger{Logger: hclog.NewNullLogger(), out: l, errorLevel: errorLevel, limiter: &logLimiter{kinds: map[string]messageCount{}}}
 }
 
 // With returns a logger that adds args to each message.
 func (q *quietLogger) With(args ...any) hclog.Logger {
-	return &quietLogger{Logger: q.Logger, out: q.out.With(args...), errors: q.errors, repeats: q.repeats}
+	return &quietLogger{Logger: q.Logger, out: q.out.With(args...), errorLevel: q.errorLevel, limiter: q.limiter}
 }
 
 // Error logs msg once a minute for each member.
-func (q *quietLogger) Error(msg string, args ...any) { q.once(q.errors, msg, args) }
+func (q *quietLogger) Error(msg string, args ...any) { q.logLimited(q.errorLevel, msg, args) }
 
 // Warn logs msg once a minute for each member.
-func (q *quietLogger) Warn(msg string, args ...any) { q.once(hclog.Debug, msg, args) }
+func (q *quietLogger) Warn(msg string, args ...any) { q.logLimited(hclog.Debug, msg, args) }
 
-func (q *quietLogger) once(level hclog.Level, msg string, args []any) {
+// logLimited logs msg unless it was logged for the same member within the last minute.
+func (q *quietLogger) logLimited(level hclog.Level, msg string, args []any) {
 	kind := msg
 	for i := 0; i+1 < len(args); i += 2 {
 		if args[i] == "peer" || args[i] == "target" || args[i] == "server-id" {
@@ -89,7 +91,7 @@ func (q *quietLogger) once(level hclog.Level, msg string, args []any) {
 			level = hclog.Debug
 		}
 	}
-	if q.repeats.add(kind) > 0 {
+	if q.limiter.countMessage(kind) > 0 {
 		q.out.Log(level, msg, args...)
 	}
 }

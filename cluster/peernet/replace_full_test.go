@@ -62,9 +62,9 @@ func TestReplaceSecretWithoutInterruption(t *testing.T) {
 			}
 		}
 	}
-	waitUntil(t, func() bool { ping(); return len(a.stale()) == 0 }, func() string { return "lb1 keeps connections of the old secret" })
+	waitUntil(t, func() bool { ping(); return len(a.findStaleConns()) == 0 }, func() string { return "lb1 keeps connections of the old secret" })
 	replaceSecrets(t, b, keyC)
-	waitUntil(t, func() bool { ping(); return len(b.stale()) == 0 }, func() string { return "lb2 keeps connections of the old secret" })
+	waitUntil(t, func() bool { ping(); return len(b.findStaleConns()) == 0 }, func() string { return "lb2 keeps connections of the old secret" })
 	if ping() == 0 {
 		t.Error("no connection was closed")
 	}

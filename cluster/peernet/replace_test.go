@@ -31,7 +31,7 @@ func (l *line) ping(t *testing.T) {
 	for {
 		if l.conn == nil {
 			var err error
-			if l.conn, err = l.from.dial(t.Context(), l.proto, l.to.addr, l.id); err != nil {
+			if l.conn, err = l.from.dialPeer(t.Context(), l.proto, l.to.addr, l.id); err != nil {
 				t.Fatalf("refused: %v", err)
 			}
 		}

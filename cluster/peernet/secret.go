@@ -17,14 +17,14 @@ const (
 	maxSecrets  = 8 // each one is another CA for the handshake to try
 )
 
-// Secrets are the cluster's secrets or the certificates of an own PKI. They prove that a node is a member.
+// Secrets are the cluster's secrets, or the operator's own certificates. They prove that a node is a member.
 type Secrets struct {
-	// Functions, because fmt prints all other fields.
-	keys func() [][]byte     // the first one is used by this node, all are accepted
-	pki  func() *credentials // nil: derived from the keys
+	// The fields are functions, so that fmt cannot print the secrets.
+	keys func() [][]byte     // this node signs with the first key, and accepts all keys
+	pki  func() *credentials // nil if the credentials are derived from the keys
 }
 
-func (s Secrets) all() [][]byte {
+func (s Secrets) allKeys() [][]byte {
 	if s.keys == nil {
 		return nil
 	}
@@ -80,7 +80,7 @@ func parseSecrets(file textfile.Private, text string) (Secrets, error) {
 	return Secrets{keys: func() [][]byte { return keys }}, nil
 }
 
-// parseSecret returns the key, or what is wrong with the line, without quoting it.
+// parseSecret returns the key in line, or what is wrong with the line. The problem never quotes the line, which is secret.
 func parseSecret(line string) (key []byte, problem string) {
 	key, err := base64.StdEncoding.Strict().DecodeString(line)
 	switch char := textfile.Lookalike(line); {
@@ -90,15 +90,15 @@ func parseSecret(line string) (key []byte, problem string) {
 		return nil, fmt.Sprintf("is not base64 (%d characters, expected the 44 that buoy keygen prints)", len(line))
 	case len(key) != secretBytes:
 		return nil, fmt.Sprintf("is %d bytes in base64, expected %d", len(key), secretBytes)
-	case weak(key):
+	case isGuessable(key):
 		return nil, "is guessable (a pattern or a passphrase), expected 32 random bytes"
 	}
 	return key, ""
 }
 
-// weak reports whether a key is not random: it has few distinct bytes, a constant step from byte to byte, or only
+// isGuessable reports whether a key is not random: it has few distinct bytes, a constant step from byte to byte, or only
 // printable text.
-func weak(key []byte) bool {
+func isGuessable(key []byte) bool {
 	seen := map[byte]bool{}
 	step, text := true, true
 	for i, b := range key {
@@ -112,7 +112,7 @@ func weak(key []byte) bool {
 // Equal reports whether both hold the same secrets or certificates.
 func (s Secrets) Equal(o Secrets) bool {
 	if s.pki == nil || o.pki == nil {
-		return s.pki == nil && o.pki == nil && slices.EqualFunc(s.all(), o.all(), bytes.Equal)
+		return s.pki == nil && o.pki == nil && slices.EqualFunc(s.allKeys(), o.allKeys(), bytes.Equal)
 	}
 	a, b := s.pki(), o.pki()
 	return a.roots.Equal(b.roots) && slices.EqualFunc(a.leaf.Certificate, b.leaf.Certificate, bytes.Equal)

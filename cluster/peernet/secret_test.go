@@ -53,8 +53,8 @@ func TestParseSecrets(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s, err := ParseSecrets([]byte(c.in))
 			if c.want == "" {
-				if err != nil || len(s.all()) != c.keys {
-					t.Fatalf("%d keys, %v; want %d", len(s.all()), err, c.keys)
+				if err != nil || len(s.allKeys()) != c.keys {
+					t.Fatalf("%d keys, %v; want %d", len(s.allKeys()), err, c.keys)
 				}
 				return
 			}
@@ -133,7 +133,7 @@ func TestSecretsAreNeverPrinted(t *testing.T) {
 	}
 	out := printed.String()
 	_, caKey := caOf(t, keyB, "web")
-	for name, key := range map[string][]byte{"secret": s.all()[0], "CA key": caKey.Seed()} {
+	for name, key := range map[string][]byte{"secret": s.allKeys()[0], "CA key": caKey.Seed()} {
 		for _, form := range []string{
 			b64(key), fmt.Sprintf("%x", key[:8]), string(key[:8]),
 			decimals(key[:8]), fmt.Sprintf("%#v", key[:4])[8:20],
@@ -153,16 +153,16 @@ func FuzzParseSecrets(f *testing.F) {
 		s, err := ParseSecrets(bytes.Clone(data))
 		if err != nil {
 			var se *textfile.Error
-			if !errors.As(err, &se) || len(s.all()) != 0 {
-				t.Fatalf("%v with %d keys", err, len(s.all()))
+			if !errors.As(err, &se) || len(s.allKeys()) != 0 {
+				t.Fatalf("%v with %d keys", err, len(s.allKeys()))
 			}
 			return
 		}
-		if n := len(s.all()); n < 1 || n > maxSecrets {
+		if n := len(s.allKeys()); n < 1 || n > maxSecrets {
 			t.Fatalf("%d keys", n)
 		}
-		for i, key := range s.all() {
-			if len(key) != secretBytes || weak(key) {
+		for i, key := range s.allKeys() {
+			if len(key) != secretBytes || isGuessable(key) {
 				t.Fatalf("key %d: %d bytes or weak", i, len(key))
 			}
 			if !strings.Contains(textfile.Decode(data), b64(key)) {

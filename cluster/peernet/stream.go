@@ -17,9 +17,9 @@ import (
 	"github.com/buoy-lb/buoy/internal/network"
 )
 
-// closeGrace is how long a close waits until the peer takes the closing TLS alert. Without it the peer would report a
-// broken stream.
-const closeGrace = 250 * time.Millisecond
+// closeTimeout is how long a close waits for the peer to take the closing TLS alert. Without the alert, the peer would
+// report a broken stream.
+const closeTimeout = 250 * time.Millisecond
 
 // maxRequest is how many bytes a peer may send raft before it gets an answer. Raft itself has no limit. The largest
 // request of a member is a snapshot or 64 log entries; see TestMaxRequest.
@@ -31,22 +31,22 @@ type address string
 func (a address) Network() string { return "tcp" }
 func (a address) String() string  { return string(a) }
 
-// layer is the listener for one protocol of the port.
-type layer struct {
+// protoListener is the listener for one protocol of the port.
+type protoListener struct {
 	addr   address
 	accept chan *conn
 	ctx    context.Context // ends with Close, or with the port
 	cancel context.CancelFunc
 }
 
-func newLayer(ctx context.Context, addr string) *layer {
-	l := &layer{addr: address(addr), accept: make(chan *conn)}
+func newProtoListener(ctx context.Context, addr string) *protoListener {
+	l := &protoListener{addr: address(addr), accept: make(chan *conn)}
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	return l
 }
 
 // Accept returns the next connection after its handshake, or net.ErrClosed.
-func (l *layer) Accept() (net.Conn, error) {
+func (l *protoListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.accept:
 		return c, nil
@@ -56,16 +56,16 @@ func (l *layer) Accept() (net.Conn, error) {
 }
 
 // Addr returns the advertised address.
-func (l *layer) Addr() net.Addr { return l.addr }
+func (l *protoListener) Addr() net.Addr { return l.addr }
 
 // Close ends Accept. The error is always nil.
-func (l *layer) Close() error {
+func (l *protoListener) Close() error {
 	l.cancel()
 	return nil
 }
 
 // deliver passes c to Accept, and reports whether that was possible within handshakeTimeout.
-func (l *layer) deliver(c *conn) bool {
+func (l *protoListener) deliver(c *conn) bool {
 	select {
 	case l.accept <- c:
 		return true
@@ -75,9 +75,9 @@ func (l *layer) deliver(c *conn) bool {
 	return false
 }
 
-// raftLayer is a layer with the Dial that raft.StreamLayer requires.
+// raftLayer is a protoListener with the Dial method that raft.StreamLayer requires.
 type raftLayer struct {
-	*layer
+	*protoListener
 	port *Port
 }
 
@@ -92,7 +92,7 @@ func (l *raftLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, timeout)
 	defer cancel()
-	return l.port.dial(ctx, protoRaft, hostport, serverID)
+	return l.port.dialPeer(ctx, protoRaft, hostport, serverID)
 }
 
 // StreamAddress returns the address that raft dials for a member, "ID|host:port". A raft.ServerAddressProvider
@@ -112,32 +112,33 @@ func splitStreamAddress(a raft.ServerAddress) (serverID, hostport string, err er
 	return serverID, hostport, nil
 }
 
-// conn is a connection that both ends have accepted. It ends with its Close, with the port, or with raft's layer if
-// it is a raft stream.
+// conn is a connection that both ends have accepted. It is closed together with the port and, if it is a raft stream,
+// together with the raftLayer.
 type conn struct {
 	*tls.Conn
 	port        *Port
 	proto, peer string
 	source      netip.Addr // the zero Addr for a dialled connection
 
-	since      time.Time // by the wall clock
-	unwatch    func() bool
-	streaming  bool         // an accepted raft stream that has not ended; protected by conns.mu
-	expired    atomic.Bool  // closed by closeStale
-	unanswered atomic.Int64 // bytes read since the last write
+	openedAt        time.Time // by the wall clock, for checking certificates
+	unwatch         func() bool
+	streaming       bool         // an accepted raft stream that has not ended; protected by conns.mu
+	expired         atomic.Bool  // closed by closeStale
+	unansweredBytes atomic.Int64 // bytes read since the last write
 
 	once sync.Once
 }
 
-// start opens c and closes it with the port. The caller has added it to the port's WaitGroup.
+// start registers c with the port, and arranges that c is closed together with the port. The caller has added c to the
+// port's WaitGroup.
 func (c *conn) start() *conn {
-	c.since = c.port.identity.now()
-	life := c.port.ctx
+	c.openedAt = c.port.identity.now()
+	lifetime := c.port.ctx
 	if c.proto == protoRaft {
-		life = c.port.raft.ctx // raft's transport does not close its pooled streams
+		lifetime = c.port.raft.ctx // raft's transport does not close its pooled streams
 	}
-	c.port.conns.open(c)
-	c.unwatch = context.AfterFunc(life, c.shut)
+	c.port.conns.markOpen(c)
+	c.unwatch = context.AfterFunc(lifetime, c.closeOnce)
 	return c
 }
 
@@ -145,14 +146,14 @@ func (c *conn) start() *conn {
 // maxRequest.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if c.unanswered.Add(int64(n)) > maxRequest && c.proto == protoRaft {
+	if c.unansweredBytes.Add(int64(n)) > maxRequest && c.proto == protoRaft {
 		err = fmt.Errorf("%s sent more than %d MiB in one raft message", c.peer, maxRequest>>20)
-		c.port.logRefusal(sourceOf(c), err)
+		c.port.logRefusal(remoteIP(c), err)
 		_ = c.NetConn().Close() // raft would answer and read on
 		return 0, err
 	}
 	if err != nil && !network.TimedOut(err) {
-		c.port.conns.streamEnded(c)
+		c.port.conns.handleStreamEnd(c)
 		if c.expired.Load() {
 			err = io.EOF // raft would log anything else as an error
 		}
@@ -162,31 +163,31 @@ func (c *conn) Read(b []byte) (int, error) {
 
 // Write writes to the connection. The peer may then send maxRequest bytes again.
 func (c *conn) Write(b []byte) (int, error) {
-	c.unanswered.Store(0)
+	c.unansweredBytes.Store(0)
 	return c.Conn.Write(b)
 }
 
 // Close closes the connection. It may be called again. The error is always nil.
 func (c *conn) Close() error {
 	c.unwatch()
-	c.shut()
+	c.closeOnce()
 	return nil
 }
 
 // expire closes a connection whose peer is alive and may connect again.
 func (c *conn) expire() {
 	c.expired.Store(true)
-	c.shut()
+	c.closeOnce()
 }
 
-// shut closes the connection once and removes it from the port.
-func (c *conn) shut() {
+// closeOnce closes the connection and removes it from the port. Further calls do nothing.
+func (c *conn) closeOnce() {
 	c.once.Do(func() {
 		// crypto/tls waits up to 5 s for a peer that does not read.
-		timer := time.AfterFunc(closeGrace, func() { _ = c.NetConn().Close() })
+		timer := time.AfterFunc(closeTimeout, func() { _ = c.NetConn().Close() })
 		defer timer.Stop()
 		_ = c.Conn.Close()
-		c.port.conns.streamEnded(c)
+		c.port.conns.handleStreamEnd(c)
 		c.port.conns.remove(c)
 		c.port.wg.Done()
 	})

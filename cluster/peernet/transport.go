@@ -11,9 +11,9 @@ const (
 	// TransportPool is how many idle streams to each member raft keeps.
 	TransportPool    = 3
 	transportTimeout = time.Second // for a raft RPC
-	// snapshotScale is the number of bytes of a snapshot for which its receiver gets one transportTimeout: its disk
-	// may be busy.
-	snapshotScale = 512
+	// snapshotBytesPerTimeout scales the timeout of a snapshot: the receiver gets one transportTimeout for this many bytes.
+	// The number is small, because the receiver's disk may be busy.
+	snapshotBytesPerTimeout = 512
 )
 
 // RaftTransport is a raft transport with pre-vote. Without WithPreVote raft would only log a warning and disable it.
@@ -33,7 +33,7 @@ func Transport(layer raft.StreamLayer, logger hclog.Logger) func(raft.ServerAddr
 			MaxPool:               TransportPool,
 			Timeout:               transportTimeout,
 		})
-		t.TimeoutScale = snapshotScale
+		t.TimeoutScale = snapshotBytesPerTimeout
 		return t
 	}
 }
