@@ -14,8 +14,8 @@ func (d *Dir) BridgeHasWorked() bool {
 	return err == nil
 }
 
-// MarkBridgeWorked records that the bridge on this machine has been able to relay clients. From then on it is a fault if the
-// bridge cannot, also after all machines were restarted.
+// MarkBridgeWorked records that the bridge on this machine has been able to relay clients. From then on, a bridge that
+// cannot relay counts as a fault, even after all machines were restarted.
 func (d *Dir) MarkBridgeWorked() error {
 	return writeJSON(filepath.Join(d.path, bridgeFile), struct{}{})
 }

@@ -10,8 +10,8 @@ import (
 
 const cloudIDFile = "machine.json"
 
-// CloudID is what the cloud calls this machine. It is valid until the next boot: the disk may then be in another
-// machine, or a copy.
+// CloudID is the ID of this machine in the cloud. It is valid only until the next boot, because the disk may then be in
+// another machine, or be a copy.
 type CloudID struct {
 	Boot     string `json:"boot"`
 	Provider string `json:"provider"`
@@ -23,16 +23,16 @@ type storedCloudID struct {
 	Sum string `json:"sum"`
 }
 
-func (c CloudID) sum() string {
-	return fmt.Sprintf("%08x", checksum(fmt.Append(nil, c.Boot, c.Provider, c.ID)))
+func (c CloudID) computeChecksum() string {
+	return fmt.Sprintf("%08x", computeCRC(fmt.Append(nil, c.Boot, c.Provider, c.ID)))
 }
 
-// CloudID returns what SetCloudID has stored last; the zero CloudID if that cannot be read, because it can be found out
-// again.
+// CloudID returns what SetCloudID has stored last. If the file is missing or damaged, it returns the zero CloudID and no
+// error, because the cloud can be queried again.
 func (d *Dir) CloudID() CloudID {
 	var c storedCloudID
 	data, err := textfile.Read(filepath.Join(d.path, cloudIDFile), textfile.MaxRecord)
-	if err != nil || json.Unmarshal(data, &c) != nil || c.Sum != c.sum() {
+	if err != nil || json.Unmarshal(data, &c) != nil || c.Sum != c.computeChecksum() {
 		return CloudID{}
 	}
 	return c.CloudID
@@ -40,5 +40,5 @@ func (d *Dir) CloudID() CloudID {
 
 // SetCloudID stores c in a file of its own, which older builds ignore.
 func (d *Dir) SetCloudID(c CloudID) error {
-	return writeJSON(filepath.Join(d.path, cloudIDFile), storedCloudID{c, c.sum()})
+	return writeJSON(filepath.Join(d.path, cloudIDFile), storedCloudID{c, c.computeChecksum()})
 }

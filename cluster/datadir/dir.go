@@ -21,15 +21,15 @@ const (
 // Dir is a node's open data directory, locked against a second daemon.
 type Dir struct {
 	identity
-	path string // "" in memory
+	path string // "" for a directory in memory
 	// Logs, Stable and Snapshots are the stores that raft uses.
 	Logs      raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
-	// TestWrite checks that the disk can be written to; nil in memory.
+	// TestWrite checks that the disk can be written to. It is nil for a directory in memory.
 	TestWrite func() error
-	// MarkLeft makes the next Open start with an empty state and a new ServerID. If absent is set, Left is then empty: the
-	// node was removed only because it was absent.
+	// MarkLeft makes the next Open start with an empty state and a new ServerID. absent says that the node was removed only
+	// because it was absent; the field Left is then empty after that Open.
 	MarkLeft func(absent bool) error
 	close    func() error
 }
@@ -38,12 +38,12 @@ type Dir struct {
 // that a node with a wiped disk does not vote again under its old ID.
 func (d *Dir) ServerID() string { return d.identity.ServerID }
 
-// Path returns the path of the directory, "" in memory.
+// Path returns the path of the directory, or "" for a directory in memory.
 func (d *Dir) Path() string { return d.path }
 
 // Close closes the stores and unlocks the directory. Raft must have stopped before.
 func (d *Dir) Close() error {
-	if _, err := within(closeTimeout, func() (*Dir, error) { return nil, d.close() }); err != nil {
+	if _, err := runWithTimeout(closeTimeout, func() (*Dir, error) { return nil, d.close() }); err != nil {
 		return fmt.Errorf("close the data directory: %w", err)
 	}
 	return nil
@@ -52,9 +52,9 @@ func (d *Dir) Close() error {
 // Open opens or creates the data directory at path for the node name in the cluster clusterName. It refuses a directory
 // that is damaged, in use, of another node or cluster, or written by a newer version.
 func Open(path, clusterName, name string) (*Dir, error) {
-	d, err := within(openTimeout, func() (*Dir, error) { return lockAndOpen(path, clusterName, name) })
+	d, err := runWithTimeout(openTimeout, func() (*Dir, error) { return lockAndOpen(path, clusterName, name) })
 	if err != nil {
-		return nil, fmt.Errorf("data directory %s: %w", path, explain(path, err))
+		return nil, fmt.Errorf("data directory %s: %w", path, addRemedy(path, err))
 	}
 	return d, nil
 }
@@ -63,17 +63,18 @@ func Open(path, clusterName, name string) (*Dir, error) {
 // lock and changes nothing. A missing directory is valid.
 func Check(path, clusterName, name string) error {
 	var err error
-	// Other files, such as lost+found, may belong to other users.
+	// Only buoy's own files are checked. Other files, such as lost+found, may belong to other users.
 	for _, file := range []string{".", identityFile, databaseFile, lockFile, leftFile, snapshotsDir} {
-		if refused := unix.Access(filepath.Join(path, file), unix.R_OK|unix.W_OK); err == nil && !errors.Is(refused, fs.ErrNotExist) {
-			err = refused
+		accessErr := unix.Access(filepath.Join(path, file), unix.R_OK|unix.W_OK)
+		if err == nil && !errors.Is(accessErr, fs.ErrNotExist) {
+			err = accessErr
 		}
 	}
 	if err == nil {
-		_, err = knownIdentity(path, clusterName, name)
+		_, err = loadIdentity(path, clusterName, name)
 	}
 	if err != nil {
-		return fmt.Errorf("data directory %s: %w", path, explain(path, err))
+		return fmt.Errorf("data directory %s: %w", path, addRemedy(path, err))
 	}
 	return nil
 }
@@ -123,12 +124,14 @@ func lockDir(path string) (*os.File, error) {
 	return f, nil
 }
 
+// openLocked opens the stores of a directory that the caller has locked. It gives the node a new identity if the directory
+// is new or the node has left its cluster.
 func openLocked(path, clusterName, name string) (*Dir, error) {
-	former, err := archiveLeft(path)
+	former, err := archiveIfLeft(path)
 	if err != nil {
 		return nil, err
 	}
-	id, err := knownIdentity(path, clusterName, name)
+	id, err := loadIdentity(path, clusterName, name)
 	if err != nil {
 		return nil, err
 	}
@@ -146,19 +149,23 @@ func openLocked(path, clusterName, name string) (*Dir, error) {
 		if !former.Absent {
 			id.Left = left
 		}
-		err = firstIdentity(path, id, store, snapshots)
+		err = writeFirstIdentity(path, id, store, snapshots)
 	}
-	if err == nil && former.ServerID != "" { // the new identity, which is on disk, names it too
+	if err == nil && former.ServerID != "" { // The new identity is on disk, so the marker is no longer needed.
 		err = errors.Join(os.Remove(filepath.Join(path, leftFile)), syncDir(path))
 	}
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
 	return &Dir{
-		identity: id, path: path, Snapshots: snapshots, TestWrite: store.checkWritable,
-		Logs:     store, //lab:stored-log
-		Stable:   store, //lab:stored-vote
-		MarkLeft: func(absent bool) error { return markLeft(path, id, absent) }, close: store.Close,
+		identity:  id,
+		path:      path,
+		Snapshots: snapshots,
+		TestWrite: store.checkWritable,
+		Logs:      store, //lab:stored-log
+		Stable:    store, //lab:stored-vote
+		MarkLeft:  func(absent bool) error { return markLeft(path, id, absent) },
+		close:     store.Close,
 	}, nil
 }
 
@@ -203,8 +210,11 @@ func syncDir(path string) error {
 func Memory(clusterName, name string) *Dir {
 	store := raft.NewInmemStore()
 	return &Dir{
-		identity: newIdentity(clusterName, name),
-		Logs:     store, Stable: store, Snapshots: raft.NewInmemSnapshotStore(),
-		MarkLeft: func(bool) error { return nil }, close: func() error { return nil },
+		identity:  newIdentity(clusterName, name),
+		Logs:      store,
+		Stable:    store,
+		Snapshots: raft.NewInmemSnapshotStore(),
+		MarkLeft:  func(bool) error { return nil },
+		close:     func() error { return nil },
 	}
 }

@@ -14,14 +14,14 @@ import (
 const (
 	openTimeout  = 20 * time.Second
 	closeTimeout = 5 * time.Second
-	// rejoin is the remedy when the node's votes or log entries are lost.
-	rejoin = `move the data directory away, start buoy again and run "buoy join --replace ADDR" ` +
+	// rejoinRemedy is the remedy when the node's votes or log entries are lost.
+	rejoinRemedy = `move the data directory away, start buoy again and run "buoy join --replace ADDR" ` +
 		`with the address of another member`
 )
 
-// within runs work and returns an error if it takes longer than timeout, as on a disk that hangs. A Dir that is opened
-// later is closed.
-func within(timeout time.Duration, work func() (*Dir, error)) (*Dir, error) {
+// runWithTimeout runs work, and returns an error if it takes longer than timeout, as on a disk that hangs. If work returns a
+// Dir after the timeout, that Dir is closed.
+func runWithTimeout(timeout time.Duration, work func() (*Dir, error)) (*Dir, error) {
 	type result struct {
 		dir *Dir
 		err error
@@ -44,8 +44,8 @@ func within(timeout time.Duration, work func() (*Dir, error)) (*Dir, error) {
 	}
 }
 
-// explain adds a remedy to an error from the operating system.
-func explain(path string, err error) error {
+// addRemedy adds a remedy to an error from the operating system.
+func addRemedy(path string, err error) error {
 	owner := fmt.Sprintf("everything in it must belong to the daemon's user: chown -R %d:%d %s", os.Geteuid(), os.Getegid(), path)
 	for errno, todo := range map[unix.Errno]string{
 		unix.EROFS:  "see dmesg for the reason, and mount it read-write",
@@ -62,10 +62,11 @@ func explain(path string, err error) error {
 	return err
 }
 
-// damaged returns the error for a damaged file. If the file could not be read, it may be intact, and err is returned.
-func damaged(file string, err error) error {
+// newDamagedError returns the error for a damaged file. If err says that the file could not be read, the file may be intact,
+// and err is returned as it is.
+func newDamagedError(file string, err error) error {
 	if errors.Is(err, unix.EACCES) || errors.Is(err, unix.EIO) {
 		return err
 	}
-	return remedy.Add(fmt.Errorf("%s is damaged (%w)", file, err), rejoin)
+	return remedy.Add(fmt.Errorf("%s is damaged (%w)", file, err), rejoinRemedy)
 }

@@ -33,27 +33,27 @@ type identity struct {
 	Left string `json:"left,omitempty"`
 	// Absent is set in leftFile if the node was removed because it was absent.
 	Absent bool `json:"absent,omitempty"`
-	// Sum is the checksum of the other fields, "" from older builds.
+	// Sum is the checksum of the names and IDs. Older builds leave it empty.
 	Sum string `json:"sum,omitempty"`
 }
 
-// sum returns a checksum. It must never cover more fields, or older builds would refuse the directory.
-func (id identity) sum() string {
+// computeChecksum returns the value for Sum. It must never cover more fields, or older builds would refuse the directory.
+func (id identity) computeChecksum() string {
 	fields := strings.Join([]string{id.Cluster, id.Name, id.ServerID, id.Left}, "\n")
-	return fmt.Sprintf("%08x", checksum([]byte(fields)))
+	return fmt.Sprintf("%08x", computeCRC([]byte(fields)))
 }
 
-// firstIdentity writes the identity of a new directory. It refuses one with raft state: that directory has lost its
-// identity, and the node must not vote again under a new one.
-func firstIdentity(path string, id identity, store store, snapshots snapshots) error {
+// writeFirstIdentity writes the identity of a new directory. It refuses a directory with raft state: that directory has lost
+// its identity, and the node must not vote again under a new ServerID.
+func writeFirstIdentity(path string, id identity, store store, snapshots snapshotStore) error {
 	used, err := raft.HasExistingState(store, store, snapshots)
 	if err != nil {
 		return err
 	}
 	if used {
-		return remedy.Add(fmt.Errorf("it has raft state but no %s", identityFile), "restore that file, or "+rejoin)
+		return remedy.Add(fmt.Errorf("it has raft state but no %s", identityFile), "restore that file, or "+rejoinRemedy)
 	}
-	id.Sum = id.sum()
+	id.Sum = id.computeChecksum()
 	return writeJSON(filepath.Join(path, identityFile), id)
 }
 
@@ -64,33 +64,33 @@ func newIdentity(clusterName, name string) identity {
 	}
 }
 
-// knownIdentity returns the identity in the directory, without a ServerID if the node needs a new one. It refuses a
-// directory of another node, and one without its database: a new database would forget the node's votes.
-func knownIdentity(path, clusterName, name string) (identity, error) {
+// loadIdentity returns the identity in the directory. Its ServerID is empty if the node needs a new identity. It refuses a
+// directory of another node, and a directory without its database: a new database would forget the node's votes.
+func loadIdentity(path, clusterName, name string) (identity, error) {
 	id, err := readIdentity(path, identityFile)
 	if err != nil || id.ServerID == "" {
 		return id, err
 	}
 	if _, err := os.Stat(filepath.Join(path, databaseFile)); errors.Is(err, fs.ErrNotExist) {
-		return identity{}, remedy.Add(fmt.Errorf("it has lost its %s", databaseFile), "restore that file, or "+rejoin)
+		return identity{}, remedy.Add(fmt.Errorf("it has lost its %s", databaseFile), "restore that file, or "+rejoinRemedy)
 	}
 	switch {
 	case id.Cluster == clusterName && id.Name == name:
 		return id, nil
-	case neverMember(path): // the node was started before its configuration was right
+	case wasNeverMember(path): // the node was started before its configuration was right
 		return identity{Left: id.Left}, nil
 	}
 	return identity{}, remedy.Add(fmt.Errorf("it belongs to node %s of cluster %s, the configuration says %s of %s",
 		id.Name, id.Cluster, name, clusterName), "use another data_dir, or correct the configuration")
 }
 
-// neverMember reports whether the database is valid and raft has not written to it.
-func neverMember(path string) bool {
+// wasNeverMember reports whether the database is valid and raft has not written to it.
+func wasNeverMember(path string) bool {
 	buckets, err := readBolt(filepath.Join(path, databaseFile))
-	return err == nil && len(buckets["logs"]) == 0 && len(buckets["conf"]) == 1 // with formatKey
+	return err == nil && len(buckets["logs"]) == 0 && len(buckets["conf"]) == 1 // The only key is formatKey.
 }
 
-// readIdentity returns the identity in a file, the zero one if there is no such file.
+// readIdentity returns the identity in a file, or the zero identity if the file does not exist.
 func readIdentity(path, file string) (identity, error) {
 	data, err := textfile.Read(filepath.Join(path, file), textfile.MaxRecord)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -105,11 +105,11 @@ func readIdentity(path, file string) (identity, error) {
 	case err == nil && id.Format > dirFormat:
 		return identity{}, remedy.Add(fmt.Errorf("written by a newer buoy (format %d, this one knows %d)",
 			id.Format, dirFormat), "install that version")
-	case err == nil && (id.ServerID == "" || id.Sum != "" && id.Sum != id.sum()):
+	case err == nil && (id.ServerID == "" || id.Sum != "" && id.Sum != id.computeChecksum()):
 		err = errDamaged
 	}
 	if err != nil {
-		return identity{}, damaged(file, err)
+		return identity{}, newDamagedError(file, err)
 	}
 	return id, nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	leftFile     = "left.json" // marks the directory of a node that has left its cluster; has its ServerID
+	leftFile     = "left.json" // holds the identity of a node that has left its cluster
 	formerPrefix = "former-"
 )
 
@@ -19,16 +19,16 @@ func markLeft(path string, id identity, absent bool) error {
 	return writeJSON(filepath.Join(path, leftFile), id)
 }
 
-// archiveLeft archives the state of a node that has left its cluster and returns its former identity, the zero one if it
-// has not left. It may be interrupted and repeated, because it moves the identity last.
-func archiveLeft(path string) (former identity, err error) {
+// archiveIfLeft archives the state of a node that has left its cluster, and returns the node's former identity. If the node
+// has not left, it returns the zero identity. It may be interrupted and repeated, because it moves the identity last.
+func archiveIfLeft(path string) (former identity, err error) {
 	left, err := readIdentity(path, leftFile)
 	if err != nil || left.ServerID == "" {
 		return identity{}, err
 	}
 	id, err := readIdentity(path, identityFile)
 	if err == nil && id.ServerID == left.ServerID {
-		err = archive(path, filepath.Join(path, formerPrefix+id.ServerID))
+		err = archiveState(path, filepath.Join(path, formerPrefix+id.ServerID))
 	}
 	if err != nil {
 		return identity{}, fmt.Errorf("move the state of %s aside: %w", left.ServerID, err)
@@ -36,8 +36,8 @@ func archiveLeft(path string) (former identity, err error) {
 	return left, nil
 }
 
-// archive moves the state from path to former and removes older archives.
-func archive(path, former string) error {
+// archiveState moves the state from path to the directory former, and removes older archives.
+func archiveState(path, former string) error {
 	old, err := filepath.Glob(filepath.Join(path, formerPrefix+"*"))
 	for _, dir := range old {
 		if dir != former {

@@ -6,15 +6,15 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// Log is the state after all log entries, committed or not. A node needs the addresses in it to find a leader, and raft
-// applies no entry before that.
+// Log is the state that results from applying the log entries, committed or not. A node needs the members' addresses in this
+// state to find a leader, and raft applies no entry until there is a leader.
 type Log struct {
 	Last    uint64 // the index of its last entry
 	Command uint64 // the index of its last command
 	State   *fsm.FSM
 }
 
-// Log reads the entries after the newest snapshot. Older ones may have a gap and outdated addresses (see checkLog).
+// Log reads the entries after the newest snapshot. Older entries may have a gap and outdated addresses (see checkLog).
 func (d *Dir) Log() (Log, error) {
 	l := Log{State: fsm.New()}
 	snapshots, err := d.Snapshots.List()
@@ -25,7 +25,8 @@ func (d *Dir) Log() (Log, error) {
 	if len(snapshots) > 0 {
 		next = snapshots[0].Index + 1
 	}
-	if l.Last, err = d.Logs.LastIndex(); err != nil {
+	l.Last, err = d.Logs.LastIndex()
+	if err != nil {
 		return l, err
 	}
 	for ; next <= l.Last; next++ {

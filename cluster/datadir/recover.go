@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// recoveredTerms is added to the term, so that it exceeds every term of the lost majority.
-	recoveredTerms = 1 << 20
-	probeTimeout   = 3 * time.Second
-	backupPrefix   = "before-recovery-"
-	backupTime     = "20060102-150405.000"
+	// recoveryTermIncrease is added to the term, so that the new term exceeds every term of the lost majority.
+	recoveryTermIncrease = 1 << 20
+	probeTimeout         = 3 * time.Second
+	backupPrefix         = "before-recovery-"
+	backupTimeLayout     = "20060102-150405.000"
 )
 
 // Recovery is the result of Recover.
@@ -40,28 +40,29 @@ func Recover(ctx context.Context, d *Dir, address string, probe Probe) (Recovery
 	defer func() { _ = transport.Close() }()
 	c := raft.DefaultConfig()
 	c.LocalID, c.Logger, c.NoLegacyTelemetry = raft.ServerID(d.ServerID()), hclog.NewNullLogger(), true
-	members, err := d.members(c, transport)
+	members, err := d.readMembers(c, transport)
 	if err != nil {
 		return Recovery{}, err
 	}
 	var r Recovery
-	member := false
+	isMember := false
 	for _, s := range members {
 		if s.ID == c.LocalID {
-			member = true
+			isMember = true
 			continue
 		}
 		name := NodeName(string(s.ID))
 		r.Former = append(r.Former, fmt.Sprintf("%s (%s)", name, s.Address))
-		if address, ok := responds(ctx, probe, s); ok {
+		if address, ok := probeMember(ctx, probe, s); ok {
 			return r, fsm.Refusef("%s answers at %s: bring the majority back instead or, "+
 				"if it is lost, stop the daemons of all other members first", name, address)
 		}
 	}
-	if !member {
+	if !isMember {
 		return r, fsm.Refusef("%s is not a member of a cluster: there is nothing to recover", d.Name)
 	}
-	if r.Backup, err = d.backup(time.Now()); err != nil {
+	r.Backup, err = d.createBackup(time.Now())
+	if err != nil {
 		return r, fmt.Errorf("copy the data directory aside: %w", err)
 	}
 	if err := raiseTerm(d); err != nil {
@@ -76,8 +77,8 @@ func Recover(ctx context.Context, d *Dir, address string, probe Probe) (Recovery
 	return r, nil
 }
 
-// members returns the members of the cluster with their latest addresses.
-func (d *Dir) members(c *raft.Config, transport raft.Transport) ([]raft.Server, error) {
+// readMembers returns the members of the cluster with their latest addresses.
+func (d *Dir) readMembers(c *raft.Config, transport raft.Transport) ([]raft.Server, error) {
 	snapshot := fsm.New()
 	stored, err := raft.GetConfiguration(c, snapshot, d.Logs, d.Stable, d.Snapshots, transport)
 	if err != nil {
@@ -95,8 +96,8 @@ func (d *Dir) members(c *raft.Config, transport raft.Transport) ([]raft.Server, 
 	return stored.Servers, nil
 }
 
-// responds reports whether the member answers, and at which address.
-func responds(ctx context.Context, probe Probe, member raft.Server) (address string, ok bool) {
+// probeMember tries to reach the member. It returns the member's address, and whether the member has answered.
+func probeMember(ctx context.Context, probe Probe, member raft.Server) (address string, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := probe(ctx, string(member.ID), string(member.Address))
@@ -108,15 +109,16 @@ func raiseTerm(d *Dir) error {
 	if err != nil {
 		return err
 	}
-	return d.Stable.SetUint64(keyTerm, term+recoveredTerms)
+	return d.Stable.SetUint64(keyTerm, term+recoveryTermIncrease)
 }
 
-// backup copies the directory into a new directory inside it and returns its path, "" in memory.
-func (d *Dir) backup(now time.Time) (string, error) {
+// createBackup copies the directory into a new directory inside it, and returns the path of the copy. For a directory in
+// memory it returns "".
+func (d *Dir) createBackup(now time.Time) (string, error) {
 	if d.path == "" {
 		return "", nil
 	}
-	to := filepath.Join(d.path, backupPrefix+now.Format(backupTime))
+	to := filepath.Join(d.path, backupPrefix+now.Format(backupTimeLayout))
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return "", err
 	}

@@ -25,21 +25,22 @@ const (
 	snapshotsKept = 2
 )
 
-// snapshots is raft's file store, with a checksum of the metadata, which contains the members. It also syncs the names
-// of a snapshot's files before raft truncates the log.
-type snapshots struct {
+// snapshotStore is raft's file store with two additions. It keeps a checksum of the metadata, which contains the members,
+// and it syncs the names of a snapshot's files before raft truncates the log.
+type snapshotStore struct {
 	raft.SnapshotStore
 	dir string
 }
 
-// openSnapshots opens the snapshots in the data directory at path. It makes them private, removes incomplete ones and
-// checks the newest one, of which it returns the index, 0 if there is none.
-func openSnapshots(path string) (s snapshots, index uint64, err error) {
+// openSnapshots opens the snapshots in the data directory at path. It makes them private, removes incomplete snapshots and
+// checks the newest snapshot. It returns the index of the newest snapshot, or 0 if there is no snapshot.
+func openSnapshots(path string) (s snapshotStore, index uint64, err error) {
 	s.dir = filepath.Join(path, snapshotsDir)
 	if err := errors.Join(os.MkdirAll(s.dir, 0o700), os.Chmod(s.dir, 0o700)); err != nil {
 		return s, 0, err
 	}
-	// raft's store makes the same test but loses the system's error. An empty file needs no space.
+	// Test whether the directory is writable: raft's store makes the same test, but loses the system's error. The file is
+	// empty, so that it needs no space.
 	if err := os.WriteFile(filepath.Join(s.dir, "trial"+snapshotTmp), nil, 0o600); err != nil {
 		return s, 0, err
 	}
@@ -50,12 +51,12 @@ func openSnapshots(path string) (s snapshots, index uint64, err error) {
 	if err != nil {
 		return s, 0, fmt.Errorf("snapshots in %s: %w", path, err)
 	}
-	index, err = s.check()
+	index, err = s.checkNewest()
 	return s, index, err
 }
 
-// removeIncomplete removes incomplete snapshots whose names match pattern. raft's store leaves one behind after each
-// failed write, which would keep a full disk full.
+// removeIncomplete removes incomplete snapshots whose names match pattern. raft's store leaves an incomplete snapshot behind
+// after each failed write, which would keep a full disk full.
 func removeIncomplete(dir, pattern string) error {
 	incomplete, err := filepath.Glob(filepath.Join(dir, pattern+snapshotTmp))
 	for _, snapshot := range incomplete {
@@ -65,7 +66,7 @@ func removeIncomplete(dir, pattern string) error {
 }
 
 // Create begins a snapshot.
-func (s snapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
+func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
 	membersIndex uint64, transport raft.Transport,
 ) (raft.SnapshotSink, error) {
 	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, transport)
@@ -99,51 +100,52 @@ func (s snapshotSink) Cancel() error {
 
 func metaChecksum(dir string) (string, error) {
 	meta, err := textfile.Read(filepath.Join(dir, snapshotMeta), textfile.MaxRecord)
-	return fmt.Sprintf("%08x\n", checksum(meta)), err
+	return fmt.Sprintf("%08x\n", computeCRC(meta)), err
 }
 
-// check reads the newest snapshot and returns its index, 0 if there is none. If it is damaged, raft would silently use
-// an older one and lose the entries in between.
-func (s snapshots) check() (uint64, error) {
-	name, id, err := s.newest()
+// checkNewest checks the newest snapshot and returns its index, or 0 if there is no snapshot. If the newest snapshot is
+// damaged, raft would silently use an older snapshot and lose the entries in between.
+func (s snapshotStore) checkNewest() (uint64, error) {
+	name, id, err := s.findNewest()
 	if err != nil || name == "" {
 		return 0, err
 	}
-	dir, short := filepath.Join(s.dir, name), filepath.Join(snapshotsDir, name)
+	dir, relativePath := filepath.Join(s.dir, name), filepath.Join(snapshotsDir, name)
 	sum, err := metaChecksum(dir)
 	if err != nil {
-		return 0, damaged(short, err)
+		return 0, newDamagedError(relativePath, err)
 	}
 	// The checksum is missing after a crash in Close and in snapshots of older builds.
-	if want, err := textfile.Read(filepath.Join(dir, snapshotSum), textfile.MaxRecord); string(want) != sum && !errors.Is(err, fs.ErrNotExist) {
-		return 0, damaged(short, errors.Join(err, errDamaged))
+	want, err := textfile.Read(filepath.Join(dir, snapshotSum), textfile.MaxRecord)
+	if string(want) != sum && !errors.Is(err, fs.ErrNotExist) {
+		return 0, newDamagedError(relativePath, errors.Join(err, errDamaged))
 	}
-	// raft would read a state of any size or kind.
+	// Check the size and the type of the state file first, because raft would read any file.
 	if _, err := textfile.Read(filepath.Join(dir, snapshotState), fsm.MaxSnapshot); err != nil {
-		return 0, damaged(short, err)
+		return 0, newDamagedError(relativePath, err)
 	}
 	meta, state, err := s.Open(name)
 	if err != nil {
-		return 0, damaged(short, err)
+		return 0, newDamagedError(relativePath, err)
 	}
 	defer state.Close()
 	if meta.ID != name || meta.Term != id[0] || meta.Index != id[1] {
-		return 0, damaged(short, errDamaged)
+		return 0, newDamagedError(relativePath, errDamaged)
 	}
 	if meta.Version > raft.SnapshotVersionMax {
 		return 0, fmt.Errorf("%s was written by a newer buoy (version %d, this one knows %d): install that release",
-			short, meta.Version, raft.SnapshotVersionMax)
+			relativePath, meta.Version, raft.SnapshotVersionMax)
 	}
 	// The checksum of the state is right, so a state that cannot be read is from a newer release.
 	if err := fsm.New().Restore(state); err != nil {
-		return 0, fmt.Errorf("%s: %w", short, err)
+		return 0, fmt.Errorf("%s: %w", relativePath, err)
 	}
 	return meta.Index, nil
 }
 
-// newest returns the name of the newest snapshot and the term, index and time in it. Older snapshots are not read: raft
-// may have been interrupted while removing one.
-func (s snapshots) newest() (name string, id [3]uint64, err error) {
+// findNewest returns the name of the newest snapshot, and the term, index and time that the name consists of. Older
+// snapshots are not read: raft may have been interrupted while removing one of them.
+func (s snapshotStore) findNewest() (name string, id [3]uint64, err error) {
 	entries, err := os.ReadDir(s.dir)
 	for _, e := range entries {
 		var have [3]uint64

@@ -19,7 +19,7 @@ var noCandidate = []byte{0}
 // SafeVotes returns s with a fix for hashicorp/raft issue #661, a second vote in the same term after a crash.
 func SafeVotes(s raft.StableStore) raft.StableStore { return voteStore{s} }
 
-// voteStore clears the candidate of the previous vote before raft stores the term of a new one. After a crash between
+// voteStore clears the candidate of the previous vote before raft stores the term of a new vote. After a crash between
 // raft's two writes, raft would otherwise repeat the previous vote in the new term.
 type voteStore struct{ raft.StableStore }
 
