@@ -9,58 +9,60 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// quietTime is how long no new client must have come before a holder says so.
-const quietTime = 2 * time.Second
+// noClientsDelay is how long a holder waits for a new client before it reports that no client comes.
+const noClientsDelay = 2 * time.Second
 
-// clientLook is a holder's look for new clients of one floating IP. Old connections prove nothing, because firewalls let them
-// live.
-type clientLook struct {
-	ports []uint16
-	since time.Time
-	known map[uint64]bool // the connections at the last listing; nil before the first one
+// clientWatch is the state of a holder that watches for new clients of one floating IP. Old connections prove nothing,
+// because a firewall that closes keeps established connections alive.
+type clientWatch struct {
+	ports     []uint16
+	startedAt time.Time
+	known     map[uint64]bool // the connections at the last listing; nil before the first one
 
 	seen   bool       // a new client has come
 	hidden bool       // the connections cannot be listed
-	visits fsm.Visits // what is reported; empty until that is clear
+	visits fsm.Visits // the result to report; empty while there is no result yet
 }
 
-// updateLooks begins a look for new clients at each of this member's addresses that has a lost Proof, and ends the others.
-func (w *Watcher) updateLooks(now time.Time) {
-	looks := map[netip.Addr]*clientLook{}
+// updateClientWatches starts to watch for new clients at each of this member's addresses that has a lost Proof, and stops
+// watching at all other addresses.
+func (w *Watcher) updateClientWatches(now time.Time) {
+	watches := map[netip.Addr]*clientWatch{}
 	for _, ip := range w.addresses {
-		ports := w.lostPorts(ip)
-		if len(ports) == 0 || w.holderOf(ip) != w.cluster.Self {
+		ports := w.findLostPorts(ip)
+		if len(ports) == 0 || w.healthyHolderOf(ip) != w.cluster.Self {
 			continue
 		}
-		look := cmp.Or(w.looks[ip], &clientLook{})
-		if !slices.Equal(look.ports, ports) {
-			*look = clientLook{ports: ports, since: now, visits: look.visits}
-			w.listClients(look, ip)
+		watch := cmp.Or(w.clientWatches[ip], &clientWatch{})
+		if !slices.Equal(watch.ports, ports) {
+			*watch = clientWatch{ports: ports, startedAt: now, visits: watch.visits}
+			w.detectNewClients(watch, ip)
 		}
-		looks[ip] = look
+		watches[ip] = watch
 	}
-	w.looks = looks
+	w.clientWatches = watches
 }
 
-// addVisits continues the looks, and adds to facts what they have found. It returns whether one is still waiting for a client.
+// addVisits lists the clients of each watched address, and adds the results to facts. It returns true if a watch is still
+// waiting for a client, so that the next round should follow quickly.
 func (w *Watcher) addVisits(facts *fsm.Outside, now time.Time) (hurry bool) {
-	for ip, look := range w.looks {
-		w.listClients(look, ip)
-		w.concludeLook(look, ip, now)
-		hurry = hurry || look.visits == "" || look.visits == fsm.VisitsNone
-		if look.visits == "" {
+	for ip, watch := range w.clientWatches {
+		w.detectNewClients(watch, ip)
+		w.updateVisits(watch, ip, now)
+		hurry = hurry || watch.visits == "" || watch.visits == fsm.VisitsNone
+		if watch.visits == "" {
 			continue
 		}
 		if facts.Visits == nil {
 			facts.Visits = map[netip.Addr]fsm.Visits{}
 		}
-		facts.Visits[ip] = look.visits
+		facts.Visits[ip] = watch.visits
 	}
 	return hurry
 }
 
-// lostPorts returns the ports of ip at which a new client would overrule a lost probe.
-func (w *Watcher) lostPorts(ip netip.Addr) (ports []uint16) {
+// findLostPorts returns the ports of ip at which a new client would overrule a lost probe.
+func (w *Watcher) findLostPorts(ip netip.Addr) (ports []uint16) {
 	for _, p := range w.state.Proofs {
 		switch {
 		case p.IP != ip || !p.Lost:
@@ -75,45 +77,45 @@ func (w *Watcher) lostPorts(ip netip.Addr) (ports []uint16) {
 	return slices.Compact(ports)
 }
 
-// listClients lists the connections once more, and notes whether one is new.
-func (w *Watcher) listClients(look *clientLook, ip netip.Addr) {
-	if look.seen {
+// detectNewClients lists the connections to ip, and notes in watch whether any connection is new since the last listing.
+func (w *Watcher) detectNewClients(watch *clientWatch, ip netip.Addr) {
+	if watch.seen {
 		return
 	}
-	arrival, located := w.location.Load().LocalAddrs[ip]
+	localAddr, located := w.location.Load().LocalAddrs[ip]
 	if !located {
 		return
 	}
-	connections, err := w.network.Clients(arrival, look.ports, w.state.Reports[w.cluster.Self].Process)
-	look.hidden = err != nil
-	if look.hidden {
+	connections, err := w.network.Clients(localAddr, watch.ports, w.state.Reports[w.cluster.Self].Process)
+	watch.hidden = err != nil
+	if watch.hidden {
 		return
 	}
 	for c := range connections {
-		look.seen = look.seen || look.known != nil && !look.known[c]
+		watch.seen = watch.seen || watch.known != nil && !watch.known[c]
 	}
-	look.known = connections
+	watch.known = connections
 }
 
-// concludeLook sets what the look reports.
-func (w *Watcher) concludeLook(look *clientLook, ip netip.Addr, now time.Time) {
+// updateVisits sets the result of the watch, if the result is clear by now.
+func (w *Watcher) updateVisits(watch *clientWatch, ip netip.Addr, now time.Time) {
 	switch {
-	case look.hidden:
-		look.visits = fsm.VisitsHidden
-	case look.known == nil || !w.resultsAreFresh():
+	case watch.hidden:
+		watch.visits = fsm.VisitsHidden
+	case watch.known == nil || !w.areResultsFresh():
 		return // This member's own probes may yet show that the fault is the prober's, or that the standbys have it too.
-	case look.seen:
-		look.visits = fsm.VisitsSeen
-	case now.Sub(look.since) >= quietTime && !w.clientsWait(w.location.Load().LocalAddrs[ip], look.ports):
-		look.visits = fsm.VisitsNone
+	case watch.seen:
+		watch.visits = fsm.VisitsSeen
+	case now.Sub(watch.startedAt) >= noClientsDelay && !w.hasQueuedClients(w.location.Load().LocalAddrs[ip], watch.ports):
+		watch.visits = fsm.VisitsNone
 	}
 }
 
-// clientsWait reports whether connections wait to be accepted. A full queue loses probes and admits no new client, but the
-// way to the machine works.
-func (w *Watcher) clientsWait(arrival netip.Addr, ports []uint16) bool {
+// hasQueuedClients reports whether connections wait to be accepted. A full queue drops probes and admits no new client,
+// although the network path to the machine works.
+func (w *Watcher) hasQueuedClients(localAddr netip.Addr, ports []uint16) bool {
 	return slices.ContainsFunc(ports, func(port uint16) bool {
-		waiting, _, _ := w.network.Queue(netip.AddrPortFrom(arrival, port)) // Nothing waits if the kernel does not say.
+		waiting, _, _ := w.network.Queue(netip.AddrPortFrom(localAddr, port)) // Nothing waits if the kernel does not say.
 		return waiting > 0
 	})
 }

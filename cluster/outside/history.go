@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	steadyAfter = 10 // answers in a row
-	silentAfter = 4  // failures in a row
-	lossyAfter  = 3  // lost probes among the last steadyAfter
-	// reachesAPIAfter answers in a row show that a member's network works. A single one may be luck.
+	steadyAfter = 10 // a probe is steady after this many answers in a row
+	silentAfter = 4  // a probe is silent after this many failures in a row
+	lossyAfter  = 3  // a probe is lossy after this many losses among the last steadyAfter tries
+	// reachesAPIAfter is how many answers in a row show that a member's network works. A single answer may be luck.
 	reachesAPIAfter = 3
-	// giveUpAfter failures in a row slow down a probe whose silence means nothing, and longSilence any other probe that
-	// need not be quick.
-	giveUpAfter = 10
-	longSilence = 60
+	// After giveUpAfter failures in a row, a probe without a Proof is sent less often. After longSilenceAfter failures, so
+	// is every other probe, except for a probe of a holder's port.
+	giveUpAfter      = 10
+	longSilenceAfter = 60
 )
 
 // The times between two probes of the same address and port, besides roundInterval and quickInterval.
@@ -24,10 +24,11 @@ const (
 	standbyInterval = 3 * time.Second
 	apiInterval     = 10 * time.Second
 	silentInterval  = 30 * time.Second
-	// uselessInterval is for a probe that has never worked, so that no firewall's log fills.
-	uselessInterval = time.Minute + roundInterval
-	// earliness is how much too early a probe may go. Otherwise it would often just miss its round.
-	earliness = quickInterval / 2
+	// neverAnsweredInterval is for a probe that has never worked. It is long, so that the probes do not fill a firewall's
+	// log.
+	neverAnsweredInterval = time.Minute + roundInterval
+	// intervalTolerance is how much too early a probe may be sent. Otherwise the probe would often just miss its round.
+	intervalTolerance = quickInterval / 2
 )
 
 // outcome is how one probe has ended.
@@ -35,39 +36,45 @@ type outcome int
 
 const (
 	answered outcome = iota
-	refused          // although a program should listen there
+	refused          // refused although a program should listen there
 	lost
 )
 
 // probeHistory is what one member remembers of its probes of one address and port.
 type probeHistory struct {
-	sent         time.Time // the last probe
+	sentAt       time.Time // when the last probe was sent
 	everAnswered bool
 
-	// The rest starts anew with another subject.
-	subject  subject
-	answers  int    // in a row
-	failures int    // in a row
+	// The following fields are reset when another process is behind the address.
+	process  probedProcess
+	answers  int    // answers in a row
+	failures int    // failures in a row
 	losses   uint16 // a bit for each of the last probes, the newest lowest
-	refused  bool   // the last probe
+	refused  bool   // whether the last probe was refused
 	result   fsm.ProbeResult
 }
 
-// subject is the process of the member that is probed.
-type subject struct{ member, boot string }
+// probedProcess identifies the daemon behind a probed address: the member, and the run of its daemon.
+type probedProcess struct{ member, boot string }
 
-// restart forgets the results, but not whether the probe has ever worked, nor when it was last sent.
-func (h *probeHistory) restart(s subject) {
-	*h = probeHistory{sent: h.sent, everAnswered: h.everAnswered, subject: s}
+// resetResults forgets the results, but not whether the probe has ever worked, nor when it was last sent.
+func (h *probeHistory) resetResults(s probedProcess) {
+	*h = probeHistory{sentAt: h.sentAt, everAnswered: h.everAnswered, process: s}
 }
 
-// record adds the outcome of a probe. A refusal is no loss: a balancer that is restarted refuses for a moment.
-func (h *probeHistory) record(o outcome) {
-	h.losses, h.refused = h.losses<<1&(1<<steadyAfter-1), o == refused
+// recordOutcome adds the outcome of a probe and updates the result. A refusal does not count as a loss, because a balancer
+// refuses connections for a moment while it restarts.
+func (h *probeHistory) recordOutcome(o outcome) {
+	const lossMask = 1<<steadyAfter - 1
+	h.losses = (h.losses << 1) & lossMask
+	h.refused = o == refused
 	if o == answered {
-		h.everAnswered, h.answers, h.failures = true, h.answers+1, 0
+		h.everAnswered = true
+		h.answers++
+		h.failures = 0
 	} else {
-		h.answers, h.failures = 0, h.failures+1
+		h.answers = 0
+		h.failures++
 	}
 	if o == lost {
 		h.losses |= 1
@@ -80,7 +87,8 @@ func (h *probeHistory) record(o outcome) {
 	case o != answered:
 		return // The next probes decide.
 	case h.result == "":
-		h.result, h.losses = fsm.ProbeAnswered, 0
+		h.result = fsm.ProbeAnswered
+		h.losses = 0
 	case h.result == fsm.ProbeSilent || bits.OnesCount16(h.losses) >= lossyAfter:
 		h.result = fsm.ProbeLossy
 	}
@@ -89,17 +97,18 @@ func (h *probeHistory) record(o outcome) {
 // isUndecided reports whether the last probe has failed, and it is not clear yet whether that was a single loss.
 func (h *probeHistory) isUndecided() bool { return h.failures > 0 && h.failures < silentAfter }
 
-// interval returns the time from the last probe of t to the next one. alarm says that something may be wrong with a holder.
-func (h *probeHistory) interval(t target, alarm bool) time.Duration {
+// chooseInterval returns the time from the last probe of t to the next probe. alarm says that something may be wrong with a
+// holder.
+func (h *probeHistory) chooseInterval(t target, alarm bool) time.Duration {
 	towardsAPI := t.port == 0
 	switch {
 	case !t.proven && (!h.everAnswered || h.failures >= giveUpAfter):
-		return uselessInterval
+		return neverAnsweredInterval
 	case h.isUndecided():
 		return quickInterval
 	case !h.everAnswered && h.failures > 0 && !t.settling:
-		return uselessInterval
-	case h.failures >= longSilence && (towardsAPI || !t.holds):
+		return neverAnsweredInterval
+	case h.failures >= longSilenceAfter && (towardsAPI || !t.holds):
 		return silentInterval
 	case t.kind == fsm.ProbeAPIFromPublicAddress && h.answers < reachesAPIAfter && h.failures == 0:
 		return quickInterval

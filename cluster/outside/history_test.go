@@ -28,7 +28,7 @@ func TestResultsOfProbes(t *testing.T) {
 	} {
 		var h probeHistory
 		for _, o := range outcomes {
-			h.record(map[rune]outcome{'a': answered, 'l': lost, 'r': refused}[o])
+			h.recordOutcome(map[rune]outcome{'a': answered, 'l': lost, 'r': refused}[o])
 		}
 		if h.result != want {
 			t.Errorf("%s: got %q, want %q", outcomes, h.result, want)

@@ -9,12 +9,12 @@ import (
 	"github.com/buoy-lb/buoy/internal/network"
 )
 
-// recoveryTime is how long a fault is still reported after its end, as not lasting. If all machines have lost their
-// network, the holder then has time to get it back too.
+// recoveryTime is how long a fault that has ended is still reported, as a fault that is not lasting. If all machines have
+// lost their network, the holder then has time to get its network back too.
 const recoveryTime = 3 * time.Second
 
-// These addresses stand for any client in questions to the kernel. No packet goes there. They are those of a root server
-// of the DNS, because hardened machines have no route to the addresses for documentation.
+// These addresses stand for any client in route lookups. No packet is sent to them. They belong to a DNS root server,
+// because hardened machines have no route to the addresses that are reserved for documentation.
 var (
 	anyClientIPv4 = netip.MustParseAddr("198.41.0.4")
 	anyClientIPv6 = netip.MustParseAddr("2001:503:ba3e::2:30")
@@ -27,26 +27,28 @@ func anyClientOf(ip netip.Addr) netip.Addr {
 	return anyClientIPv6
 }
 
-// kernelHistory is what the kernel has said about the way of one floating IP's clients.
+// kernelHistory is what the kernel has said about the address and the route that the clients of one floating IP need.
 type kernelHistory struct {
-	// hadAddress and hadRoute say what has been there. Where its absence can be right, only its loss is a fault.
+	// hadAddress and hadRoute say that the machine has had the local address and a working route. In some setups they may
+	// rightly be missing, and only their loss is a fault.
 	hadAddress, hadRoute bool
 
-	cause    string    // of the last fault
+	cause    string    // the cause of the last fault
 	since    time.Time // when the present fault was first seen; zero if there is none
 	lastSeen time.Time // when a fault was last seen
 }
 
-// askKernel adds the faults of this machine to facts. It returns whether a fault is about to become lasting.
-func (w *Watcher) askKernel(facts *fsm.Outside, now time.Time) (hurry bool) {
+// addKernelFaults adds the faults that the kernel shows to facts. It returns true if a fault is not lasting, so that the
+// next round should follow quickly.
+func (w *Watcher) addKernelFaults(facts *fsm.Outside, now time.Time) (hurry bool) {
 	for _, ip := range w.addresses {
 		h := w.kernel[ip]
 		if h == nil {
 			h = &kernelHistory{}
 			w.kernel[ip] = h
 		}
-		h.record(w.findFault(ip, h), now)
-		if fault, found := h.fault(ip, now); found {
+		h.recordFault(w.detectFault(ip, h), now)
+		if fault, found := h.faultToReport(ip, now); found {
 			facts.Faults = append(facts.Faults, fault)
 			hurry = hurry || !fault.Lasting
 		}
@@ -54,24 +56,24 @@ func (w *Watcher) askKernel(facts *fsm.Outside, now time.Time) (hurry bool) {
 	return hurry
 }
 
-// findFault returns what this machine lacks now to serve the clients of ip; "" if it lacks nothing, or if the kernel does
-// not say. It notes in h what the machine has.
-func (w *Watcher) findFault(ip netip.Addr, h *kernelHistory) string {
+// detectFault returns what this machine lacks now to serve the clients of ip. It returns "" if nothing is missing, or if the
+// kernel cannot be queried. It notes in h what the machine has.
+func (w *Watcher) detectFault(ip netip.Addr, h *kernelHistory) string {
 	programAdds := w.carrying == CarriedByProgram || w.settings.Load().HookRuns
-	if programAdds && w.holderOf(ip) != w.cluster.Self {
+	if programAdds && w.healthyHolderOf(ip) != w.cluster.Self {
 		h.hadAddress, h.hadRoute = false, false // The program may remove what it has added.
 	}
-	arrival, known := w.location.Load().LocalAddrs[ip]
-	var sender netip.Addr // of the answers to clients. It may select another routing table.
+	localAddr, known := w.location.Load().LocalAddrs[ip]
+	var sender netip.Addr // The source address of answers to clients may select another routing table.
 	if known && w.carrying != CarriedByBuoy {
-		route, err := w.network.Route(netip.Addr{}, arrival)
+		route, err := w.network.Route(netip.Addr{}, localAddr)
 		switch {
 		case route.Local:
-			sender, h.hadAddress = arrival, true
+			sender, h.hadAddress = localAddr, true
 		case err != nil && !errors.Is(err, network.ErrNoRoute):
 			return ""
 		case h.hadAddress || !programAdds:
-			return arrival.String() + " is on no interface"
+			return localAddr.String() + " is on no interface"
 		}
 	}
 	route, err := w.network.Route(sender, anyClientOf(ip))
@@ -96,18 +98,20 @@ func familyName(ip netip.Addr) string {
 	return "IPv6"
 }
 
-// record notes the present fault, or with "" that there is none.
-func (h *kernelHistory) record(cause string, now time.Time) {
+// recordFault notes the cause of the present fault. An empty cause means that there is no fault.
+func (h *kernelHistory) recordFault(cause string, now time.Time) {
 	if cause == "" {
 		h.since = time.Time{}
 		return
 	}
-	h.cause, h.since, h.lastSeen = cause, fsm.Earliest(h.since, now), now
+	h.cause = cause
+	h.since = fsm.Earliest(h.since, now)
+	h.lastSeen = now
 }
 
-// fault returns what to report. A fault becomes lasting as late as a restart of HAProxy counts: `netplan apply` must not
-// cost a move.
-func (h *kernelHistory) fault(ip netip.Addr, now time.Time) (f fsm.KernelFault, found bool) {
+// faultToReport returns the present or recent fault, if there is any. A fault becomes lasting only after fsm.ReturnTime, the
+// time that HAProxy gets for a restart, because `netplan apply` must not cause a move.
+func (h *kernelHistory) faultToReport(ip netip.Addr, now time.Time) (f fsm.KernelFault, found bool) {
 	lasting := !h.since.IsZero() && now.Sub(h.since) >= fsm.ReturnTime
 	return fsm.KernelFault{IP: ip, Cause: h.cause, Lasting: lasting}, h.cause != "" && now.Sub(h.lastSeen) <= recoveryTime
 }

@@ -48,7 +48,7 @@ func kernelWatcher(k *fakeKernel, o Options, ip netip.Addr, holder string) *Watc
 
 func faultOf(w *Watcher, now time.Time) fsm.KernelFault {
 	var facts fsm.Outside
-	w.askKernel(&facts, now)
+	w.addKernelFaults(&facts, now)
 	return append(facts.Faults, fsm.KernelFault{})[0]
 }
 

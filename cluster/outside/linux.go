@@ -44,10 +44,10 @@ func (l *Linux) Close() {
 	l.sockets.Close()
 }
 
-// Route asks the kernel for a route.
+// Route looks up a route in the kernel.
 func (l *Linux) Route(from, to netip.Addr) (network.Route, error) { return l.routes.Lookup(from, to) }
 
-// Queue asks the kernel about a listening socket.
+// Queue returns whether a socket listens at address, and how many connections wait there.
 func (l *Linux) Queue(address netip.AddrPort) (waiting int, listening bool, err error) {
 	return l.sockets.Queue(address)
 }
@@ -63,7 +63,7 @@ func (l *Linux) Connect(ctx context.Context, from netip.Addr, to netip.AddrPort)
 }
 
 // Clients lists the connections on this machine and, if the balancer runs in a container, in that container.
-func (l *Linux) Clients(arrival netip.Addr, ports []uint16, process int) (map[uint64]bool, error) {
+func (l *Linux) Clients(localAddr netip.Addr, ports []uint16, process int) (map[uint64]bool, error) {
 	own, err := network.Addresses()
 	if err != nil {
 		return nil, err
@@ -77,10 +77,10 @@ func (l *Linux) Clients(arrival netip.Addr, ports []uint16, process int) (map[ui
 			found[maphash.Comparable(l.seed, c)] = true
 		}
 	}
-	translated := !isOwn(arrival) // The network then delivers the packets to any address of this machine.
+	translated := !isOwn(localAddr) // The network then delivers the packets to any address of this machine.
 	for _, port := range ports {
 		if err := l.sockets.Connections(port, func(c network.Connection) {
-			if translated || c.Local.Addr() == arrival {
+			if translated || c.Local.Addr() == localAddr {
 				add(c)
 			}
 		}); err != nil {
@@ -90,14 +90,14 @@ func (l *Linux) Clients(arrival netip.Addr, ports []uint16, process int) (map[ui
 	if shares, err := network.SharesNetwork(process); process != 0 && err == nil && !shares {
 		return found, addContainerClients(process, ports, add)
 	}
-	if !l.acceptsOnThisMachine(arrival, ports) {
+	if !l.acceptsOnThisMachine(localAddr, ports) {
 		return nil, errHidden
 	}
 	return found, nil
 }
 
-// addContainerClients calls add for the connections that the container of the process has accepted at these ports. If it
-// listens at none of them, Docker maps the ports, and each of its listening ports counts.
+// addContainerClients calls add for the connections that the container of the process has accepted at these ports. If the
+// container does not listen at all of these ports, Docker maps the ports, and every listening port of the container counts.
 func addContainerClients(process int, ports []uint16, add func(network.Connection)) error {
 	var connections []network.Connection
 	var listening []uint16
@@ -117,15 +117,15 @@ func addContainerClients(process int, ports []uint16, add func(network.Connectio
 
 // acceptsOnThisMachine reports whether the connections to one of these ports end in this network namespace. A container's
 // runtime may listen at a port only to reserve it, while the kernel forwards the clients to the container.
-func (l *Linux) acceptsOnThisMachine(arrival netip.Addr, ports []uint16) bool {
+func (l *Linux) acceptsOnThisMachine(localAddr netip.Addr, ports []uint16) bool {
 	return slices.ContainsFunc(ports, func(port uint16) bool {
-		_, listening, _ := l.sockets.Queue(netip.AddrPortFrom(arrival, port)) // After an error, nothing is known to listen.
-		return listening && !dockerReserves(port)
+		_, listening, _ := l.sockets.Queue(netip.AddrPortFrom(localAddr, port)) // After an error, nothing is known to listen.
+		return listening && !isPublishedByDocker(port)
 	})
 }
 
-// dockerReserves reports whether Docker publishes a container at this port.
-func dockerReserves(port uint16) bool {
+// isPublishedByDocker reports whether Docker publishes a container at this port.
+func isPublishedByDocker(port uint16) bool {
 	return slices.ContainsFunc(proc.All(), func(p proc.Process) bool {
 		if p.Name() != "docker-proxy" {
 			return false

@@ -9,10 +9,11 @@ import (
 )
 
 const (
-	// locateInterval is the time between two calls of Options.Locate; locateRetry while its answer is incomplete.
-	locateInterval = time.Minute
-	locateRetry    = 10 * time.Second
-	locateTimeout  = 5 * time.Second
+	// locateInterval is the time between two calls of Options.Locate. locateRetryInterval applies while the local addresses
+	// are unknown.
+	locateInterval      = time.Minute
+	locateRetryInterval = 10 * time.Second
+	locateTimeout       = 5 * time.Second
 )
 
 // Location is what only the metadata service, the configuration or DNS can say about a machine. Each part may be missing.
@@ -25,8 +26,8 @@ type Location struct {
 	API []netip.AddrPort
 }
 
-// apiFor returns the addresses of the API in the family of ip.
-func (l *Location) apiFor(ip netip.Addr) (api []netip.AddrPort) {
+// apiAddressesFor returns the addresses of the API in the family of ip.
+func (l *Location) apiAddressesFor(ip netip.Addr) (api []netip.AddrPort) {
 	for _, at := range l.API {
 		if at.Addr().Is4() == ip.Is4() {
 			api = append(api, at)
@@ -35,24 +36,24 @@ func (l *Location) apiFor(ip netip.Addr) (api []netip.AddrPort) {
 	return api
 }
 
-// keepLocated keeps the Location up to date until ctx ends. It has a goroutine of its own, because the answers are slow
-// just when the network fails.
-func (w *Watcher) keepLocated(ctx context.Context) {
+// runLocationUpdates keeps the Location up to date until ctx ends. It has a goroutine of its own, because the answers are
+// slow just when the network fails.
+func (w *Watcher) runLocationUpdates(ctx context.Context) {
 	for {
 		if w.settings.Load().Enabled {
 			w.updateLocation(ctx)
 		}
-		pause := locateInterval
+		interval := locateInterval
 		if len(w.location.Load().LocalAddrs) == 0 {
-			pause = locateRetry
+			interval = locateRetryInterval
 		}
-		if clock.Sleep(ctx, pause) != nil {
+		if clock.Sleep(ctx, interval) != nil {
 			return
 		}
 	}
 }
 
-// updateLocation asks for the Location. If a part is missing, the last answer stays in use.
+// updateLocation fetches the Location. If a part is missing, the previous value of that part stays in use.
 func (w *Watcher) updateLocation(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()

@@ -16,17 +16,17 @@ import (
 // probeTimeout is how long a probe waits for its answer.
 const probeTimeout = quickInterval
 
-// probe makes the probes that are due.
-func (w *Watcher) probe(ctx context.Context, now time.Time) {
+// sendDueProbes sends the probes that are due, and waits for their outcomes.
+func (w *Watcher) sendDueProbes(ctx context.Context, now time.Time) {
 	w.updateTargets(now)
 	alarm := w.isAlarmed()
 	var toMembers, toAPI []target
 	for _, t := range w.targets {
 		h := w.histories[t.destination]
-		if now.Sub(h.sent) < h.interval(t, alarm)-earliness && !w.needsFreshResult(t) {
+		if now.Sub(h.sentAt) < h.chooseInterval(t, alarm)-intervalTolerance && !w.needsFreshResult(t) {
 			continue
 		}
-		h.sent = now
+		h.sentAt = now
 		if t.port == 0 {
 			toAPI = append(toAPI, t)
 		} else {
@@ -56,48 +56,49 @@ func (w *Watcher) updateTargets(now time.Time) {
 			h = &probeHistory{}
 			w.histories[t.destination] = h
 		}
-		paused := !slices.ContainsFunc(before, func(old target) bool { return old.destination == t.destination })
+		isNew := !slices.ContainsFunc(before, func(old target) bool { return old.destination == t.destination })
 		// If the member now says that it does not listen there, the last refusals were answers.
-		if paused || h.subject != t.subject || t.closed && h.refused {
-			h.restart(t.subject)
+		if isNew || h.process != t.process || t.closed && h.refused {
+			h.resetResults(t.process)
 		}
 	}
 	// A history outlives its target for a while, so that a probe that has never worked stays rare.
 	maps.DeleteFunc(w.histories, func(d destination, h *probeHistory) bool {
-		return now.Sub(h.sent) > time.Hour && !slices.ContainsFunc(w.targets, func(t target) bool { return t.destination == d })
+		return now.Sub(h.sentAt) > time.Hour && !slices.ContainsFunc(w.targets, func(t target) bool { return t.destination == d })
 	})
 }
 
-// isAlarmed reports whether a proven probe of a holder has begun to fail. The standbys may have the same fault, so their
-// results must be fresh.
+// isAlarmed reports whether a proven probe of a holder has begun to fail. The standbys may have the same fault, so they are
+// then probed more often.
 func (w *Watcher) isAlarmed() bool {
 	return w.hasProof(func(p fsm.Proof) bool { return p.Lost }) || slices.ContainsFunc(w.targets, func(t target) bool {
 		return t.holds && t.proven && w.histories[t.destination].isUndecided()
 	})
 }
 
-// needsFreshResult reports whether the result of t is older than the present look for clients.
+// needsFreshResult reports whether the last probe of t was sent before a watch for new clients began.
 func (w *Watcher) needsFreshResult(t target) bool {
 	h := w.histories[t.destination]
 	if !h.everAnswered && !t.proven {
 		return false
 	}
-	for _, look := range w.looks {
-		if h.sent.Before(look.since) {
+	for _, watch := range w.clientWatches {
+		if h.sentAt.Before(watch.startedAt) {
 			return true
 		}
 	}
 	return false
 }
 
-// resultsAreFresh reports whether all results that matter were found after each look for clients began.
-func (w *Watcher) resultsAreFresh() bool {
+// areResultsFresh reports whether all results that matter were found after every watch for new clients began.
+func (w *Watcher) areResultsFresh() bool {
 	return !slices.ContainsFunc(w.targets, func(t target) bool {
 		h := w.histories[t.destination]
 		return w.needsFreshResult(t) || t.proven && t.port != 0 && h.isUndecided()
 	})
 }
 
+// probeMembers probes the targets, which are ports of other members, all at once, and records the outcomes.
 func (w *Watcher) probeMembers(ctx context.Context, targets []target) {
 	addresses := make([]netip.AddrPort, len(targets))
 	for i, t := range targets {
@@ -111,17 +112,17 @@ func (w *Watcher) probeMembers(ctx context.Context, targets []target) {
 		case refusal:
 			result = refused
 		}
-		w.histories[targets[i].destination].record(result)
+		w.histories[targets[i].destination].recordOutcome(result)
 	}
 }
 
-// probeAPI connects to the API. After a failure it takes the API's next address.
+// probeAPI connects to the API and records the outcome. After a failure, the next probe uses the API's next address.
 func (w *Watcher) probeAPI(ctx context.Context, t target) {
-	h, api := w.histories[t.destination], w.location.Load().apiFor(t.ip)
+	h, api := w.histories[t.destination], w.location.Load().apiAddressesFor(t.ip)
 	if len(api) > 0 && w.network.Connect(ctx, t.source, api[h.failures%len(api)]) == nil {
-		h.record(answered)
+		h.recordOutcome(answered)
 	} else {
-		h.record(lost)
+		h.recordOutcome(lost)
 	}
 }
 
@@ -129,15 +130,17 @@ func (w *Watcher) probeAPI(ctx context.Context, t target) {
 func (w *Watcher) addProbeResults(facts *fsm.Outside) (hurry bool) {
 	for _, t := range w.targets {
 		h := w.histories[t.destination]
-		hurry = hurry || h.interval(t, false) == quickInterval
+		hurry = hurry || h.chooseInterval(t, false) == quickInterval
 		result := h.result
 		switch {
 		case t.kind == fsm.ProbeAPIFromPublicAddress && h.answers >= reachesAPIAfter:
 			result = fsm.ProbeAnswered
-		case t.kind == fsm.ProbeAPIFromPublicAddress && h.failures < silentAfter, result == "", !h.everAnswered && !t.proven:
-			continue
+		case t.kind == fsm.ProbeAPIFromPublicAddress && h.failures < silentAfter, result == "":
+			continue // There is no result yet.
+		case !h.everAnswered && !t.proven:
+			continue // The silence of a probe that has never worked means nothing.
 		}
-		facts.Probes = append(facts.Probes, fsm.Probe{Kind: t.kind, Member: t.subject.member, IP: t.ip, Port: t.port, Result: result})
+		facts.Probes = append(facts.Probes, fsm.Probe{Kind: t.kind, Member: t.process.member, IP: t.ip, Port: t.port, Result: result})
 	}
 	return hurry
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// describeSelf adds to facts where the other members can probe this balancer, and where they will be refused.
-func (w *Watcher) describeSelf(facts *fsm.Outside) {
+// addOwnEndpoints adds to facts the addresses and ports at which the other members can probe this balancer, and which of
+// these ports are closed.
+func (w *Watcher) addOwnEndpoints(facts *fsm.Outside) {
 	var public []netip.Addr
 	for _, ip := range w.addresses {
 		if slices.ContainsFunc(public, sameFamilyAs(ip)) {
@@ -31,8 +32,8 @@ func (w *Watcher) describeSelf(facts *fsm.Outside) {
 		addClosed(ip, ip)
 	}
 	for _, ip := range w.addresses {
-		if arrival, known := w.location.Load().LocalAddrs[ip]; known {
-			addClosed(ip, arrival)
+		if localAddr, known := w.location.Load().LocalAddrs[ip]; known {
+			addClosed(ip, localAddr)
 		}
 	}
 }
@@ -56,8 +57,8 @@ func (w *Watcher) findPublicAddress(ip netip.Addr) netip.Addr {
 	}
 	// The route may start at an anchor address or a floating IP, which is not the machine's own.
 	route, _ := w.network.Route(netip.Addr{}, anyClientOf(ip))
-	for floating, arrival := range location.LocalAddrs {
-		if route.Source == floating || route.Source == arrival {
+	for floating, localAddr := range location.LocalAddrs {
+		if route.Source == floating || route.Source == localAddr {
 			return before
 		}
 	}

@@ -22,10 +22,10 @@ type destination struct {
 // target is a probe that this member should make now and then.
 type target struct {
 	destination
-	subject subject
+	process probedProcess
 	// source is the sender's address of a connection to the API.
 	source netip.Addr
-	// closed says that the member does not listen there, so that a refusal is an answer.
+	// closed says that the member does not listen at this port, so that a refusal counts as an answer.
 	closed bool
 	// holds says that the member has a floating IP, and settling that packets may not have followed that address yet.
 	holds, settling bool
@@ -33,26 +33,26 @@ type target struct {
 	proven bool
 }
 
-// findTargets returns what to probe. The holders come first, because the list may be cut.
+// findTargets returns what to probe. The holders come before the standbys, because the list may be cut.
 func (w *Watcher) findTargets(now time.Time) []target {
-	var ofHolders, ofStandbys []target
+	var holderTargets, standbyTargets []target
 	for _, ip := range w.addresses {
-		ofHolders = append(ofHolders, w.floatingIPTargets(ip, now)...)
+		holderTargets = append(holderTargets, w.floatingIPTargets(ip, now)...)
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.state.Reports)) {
-		if targets := w.publicAddressTargets(id); w.holdsAny(id) {
-			ofHolders = append(ofHolders, targets...)
+		if targets := w.publicAddressTargets(id); w.holdsAnyAddress(id) {
+			holderTargets = append(holderTargets, targets...)
 		} else {
-			ofStandbys = append(ofStandbys, targets...)
+			standbyTargets = append(standbyTargets, targets...)
 		}
 	}
-	all := slices.Concat(w.ownAPITargets(), ofHolders, ofStandbys)
+	all := slices.Concat(w.ownAPITargets(), holderTargets, standbyTargets)
 	return all[:min(len(all), maxTargets)]
 }
 
-// floatingIPTargets returns the probes of ip: its holder connects from there to the API, and the others connect to it.
+// floatingIPTargets returns the probes of ip. The holder connects from ip to the API, and the other members connect to ip.
 func (w *Watcher) floatingIPTargets(ip netip.Addr, now time.Time) (targets []target) {
-	holder := w.holderOf(ip)
+	holder := w.healthyHolderOf(ip)
 	report := w.state.Reports[holder]
 	if report.Outside == nil || report.Stops() {
 		return nil
@@ -61,15 +61,16 @@ func (w *Watcher) floatingIPTargets(ip netip.Addr, now time.Time) (targets []tar
 	settling := !w.state.LastMove(ip, now).Settled(now.Add(-standbyInterval))
 	add := func(kind fsm.ProbeKind, port uint16, source netip.Addr) {
 		targets = append(targets, target{
-			destination: destination{kind, ip, port}, subject: subject{holder, report.Boot}, source: source,
+			destination: destination{kind, ip, port}, process: probedProcess{holder, report.Boot}, source: source,
 			closed: slices.Contains(report.Outside.Closed, netip.AddrPortFrom(ip, port)), holds: true, settling: settling,
 			proven: w.hasProof(func(p fsm.Proof) bool { return p.IP == ip && p.Kind == kind && p.Port == port }),
 		})
 	}
 	location := w.location.Load()
-	switch arrival, known := location.LocalAddrs[ip]; {
-	case holder == w.cluster.Self && known && len(location.apiFor(ip)) > 0:
-		add(fsm.ProbeAPIFromFloatingIP, 0, arrival)
+	localAddr, known := location.LocalAddrs[ip]
+	switch {
+	case holder == w.cluster.Self && known && len(location.apiAddressesFor(ip)) > 0:
+		add(fsm.ProbeAPIFromFloatingIP, 0, localAddr)
 	case holder != w.cluster.Self && !w.isLocal(ip): // A machine that carries the address would answer itself.
 		for _, port := range report.Outside.Ports {
 			add(fsm.ProbeFloatingIP, port, netip.Addr{})
@@ -78,8 +79,8 @@ func (w *Watcher) floatingIPTargets(ip netip.Addr, now time.Time) (targets []tar
 	return targets
 }
 
-// publicAddressTargets returns the probes of the own addresses of the member id. A machine that was switched off gets none:
-// its addresses may pass to strangers.
+// publicAddressTargets returns the probes of the public addresses of the member id. A member that has stopped is not probed,
+// because its addresses may pass to strangers.
 func (w *Watcher) publicAddressTargets(id string) (targets []target) {
 	report := w.state.Reports[id]
 	if id == w.cluster.Self || report.Outside == nil || report.Stops() {
@@ -88,8 +89,8 @@ func (w *Watcher) publicAddressTargets(id string) (targets []target) {
 	for _, ip := range report.Outside.Public {
 		for _, port := range report.Outside.Ports {
 			targets = append(targets, target{
-				destination: destination{fsm.ProbePublicAddress, ip, port}, subject: subject{id, report.Boot},
-				closed: slices.Contains(report.Outside.Closed, netip.AddrPortFrom(ip, port)), holds: w.holdsAny(id),
+				destination: destination{fsm.ProbePublicAddress, ip, port}, process: probedProcess{id, report.Boot},
+				closed: slices.Contains(report.Outside.Closed, netip.AddrPortFrom(ip, port)), holds: w.holdsAnyAddress(id),
 				proven: w.hasProof(func(p fsm.Proof) bool {
 					return p.Kind == fsm.ProbePublicAddress && p.Port == port && p.IP.Is4() == ip.Is4()
 				}),
@@ -99,27 +100,28 @@ func (w *Watcher) publicAddressTargets(id string) (targets []target) {
 	return targets
 }
 
-// ownAPITargets returns this member's connections from its own addresses to the API, while it matters whether they work.
+// ownAPITargets returns the probes from this member's public addresses to the API. They are needed only while other probes
+// fail, to show whose network is at fault.
 func (w *Watcher) ownAPITargets() (targets []target) {
 	for _, ip := range w.public {
-		if len(w.location.Load().apiFor(ip)) > 0 && (w.holderMissesAPI(ip) || w.missesAllMembers(ip)) {
+		if len(w.location.Load().apiAddressesFor(ip)) > 0 && (w.isHolderFailingToReachAPI(ip) || w.areAllMembersSilent(ip)) {
 			targets = append(targets, target{
-				destination: destination{fsm.ProbeAPIFromPublicAddress, ip, 0}, subject: subject{member: w.cluster.Self}, source: ip,
-				proven: true, // A failure of a proven probe has asked for this one.
+				destination: destination{fsm.ProbeAPIFromPublicAddress, ip, 0}, process: probedProcess{member: w.cluster.Self}, source: ip,
+				proven: true, // This probe is sent only because a proven probe has failed.
 			})
 		}
 	}
 	return targets
 }
 
-// holderMissesAPI reports whether a holder's proven connections to the API fail, in the family of own. Only another connection
-// to the API can show whether the API itself is down.
-func (w *Watcher) holderMissesAPI(own netip.Addr) bool {
+// isHolderFailingToReachAPI reports whether a holder's proven connections to the API fail, in the address family of own.
+// Only another connection to the API can show whether the API itself is down.
+func (w *Watcher) isHolderFailingToReachAPI(own netip.Addr) bool {
 	return w.hasProof(func(p fsm.Proof) bool {
 		if p.Kind != fsm.ProbeAPIFromFloatingIP || p.IP.Is4() != own.Is4() {
 			return false
 		}
-		holder := w.holderOf(p.IP)
+		holder := w.healthyHolderOf(p.IP)
 		if holder == w.cluster.Self {
 			h := w.histories[destination{p.Kind, p.IP, 0}]
 			return h != nil && h.failures > 0
@@ -128,10 +130,10 @@ func (w *Watcher) holderMissesAPI(own netip.Addr) bool {
 	})
 }
 
-// missesAllMembers reports whether this member gets no answer from any other, in the family of own, although such probes have
-// worked. Only the API can then show whose network has failed.
-func (w *Watcher) missesAllMembers(own netip.Addr) bool {
-	misses := false
+// areAllMembersSilent reports whether no other member answers in the address family of own, although such probes have worked
+// before. Only the API can then show whose network has failed.
+func (w *Watcher) areAllMembersSilent(own netip.Addr) bool {
+	provenProbeFails := false
 	for _, t := range w.targets {
 		if t.port == 0 || t.ip.Is4() != own.Is4() {
 			continue
@@ -140,9 +142,9 @@ func (w *Watcher) missesAllMembers(own netip.Addr) bool {
 		if h.answers > 0 {
 			return false
 		}
-		misses = misses || t.proven && h.failures > 0
+		provenProbeFails = provenProbeFails || t.proven && h.failures > 0
 	}
-	return misses
+	return provenProbeFails
 }
 
 // ConcernsOthers reports whether a change of a member's facts changes what the other members probe, or how they read the
@@ -154,6 +156,7 @@ func ConcernsOthers(before, after *fsm.Outside) bool {
 	return !slices.Equal(before.Closed, after.Closed) || !slices.Equal(silentAPIProbes(before), silentAPIProbes(after))
 }
 
+// silentAPIProbes returns the probes in o from a floating IP to the API that get no answer. o may be nil.
 func silentAPIProbes(o *fsm.Outside) (silent []fsm.Probe) {
 	if o == nil {
 		return nil
@@ -170,8 +173,8 @@ func (w *Watcher) hasProof(match func(fsm.Proof) bool) bool {
 	return slices.ContainsFunc(w.state.Proofs, match)
 }
 
-func (w *Watcher) holdsAny(id string) bool {
-	return slices.ContainsFunc(w.addresses, func(ip netip.Addr) bool { return w.holderOf(ip) == id })
+func (w *Watcher) holdsAnyAddress(id string) bool {
+	return slices.ContainsFunc(w.addresses, func(ip netip.Addr) bool { return w.healthyHolderOf(ip) == id })
 }
 
 func (w *Watcher) isLocal(ip netip.Addr) bool {

@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	// roundInterval is the time between two rounds of the Watcher. While something is about to be decided, it is
-	// quickInterval.
+	// roundInterval is the time between two rounds of the Watcher. quickInterval applies while a result is about to be
+	// decided.
 	roundInterval = time.Second
 	quickInterval = 500 * time.Millisecond
-	// afterChange is how long the Watcher waits after a change of the log. A failover is then not slowed down, and several
-	// entries cause one round.
-	afterChange = 100 * time.Millisecond
+	// logChangeDelay is how long the Watcher waits after a change of the log. A failover is then not slowed down, and
+	// several entries cause only one round.
+	logChangeDelay = 100 * time.Millisecond
 	// MaxAddresses is how many floating IPs are watched. It limits the size of a report.
 	MaxAddresses = 8
 )
 
-// Options say on which machine a Watcher runs.
+// Options describe the machine on which a Watcher runs.
 type Options struct {
 	Network Network
-	// Locate asks where this machine is; it is nil on a witness.
+	// Locate finds out the addresses of this machine and of the cloud's API. It is nil on a witness.
 	Locate func(context.Context) Location
 	// Carrying says when this machine has the addresses at which the packets of clients arrive.
 	Carrying Carrying
@@ -41,16 +41,16 @@ type Settings struct {
 	HookRuns bool
 }
 
-// Carrying says who puts the address on a machine at which the packets of clients arrive.
+// Carrying says who gives a machine the local address at which the packets of clients arrive.
 type Carrying int
 
 // The kinds of Carrying.
 const (
-	// CarriedAlways: each balancer has the address at all times, as in a cloud.
+	// CarriedAlways means that each balancer has the address at all times, as in a cloud.
 	CarriedAlways Carrying = iota
-	// CarriedByProgram: the operator's program may add it to the holder, or the network may translate it.
+	// CarriedByProgram means that the operator's program may add the address to the holder, or the network may translate it.
 	CarriedByProgram
-	// CarriedByBuoy: buoy adds it to the holder, and keeps it there.
+	// CarriedByBuoy means that buoy adds the address to the holder, and keeps it there.
 	CarriedByBuoy
 )
 
@@ -61,11 +61,12 @@ type Cluster struct {
 	State func() (fsm.State, []netip.Addr)
 	// Ports returns the ports that clients use.
 	Ports func() []uint16
-	// Report gets the result of each round; nil while the Watcher is switched off.
+	// Report receives the result of each round. The result is nil while the Watcher is switched off.
 	Report func(*fsm.Outside)
 }
 
-// Watcher watches the way of clients from one member. SetSettings and LogChanged are safe for concurrent use.
+// Watcher watches, from one member, whether clients can reach the balancers. SetSettings and LogChanged are safe for
+// concurrent use.
 type Watcher struct {
 	network  Network
 	locate   func(context.Context) Location
@@ -74,28 +75,28 @@ type Watcher struct {
 
 	settings atomic.Pointer[Settings]
 	location atomic.Pointer[Location]
-	changed  chan struct{} // has room for one: the log or the settings have changed
+	changed  chan struct{} // signals that the log or the settings have changed
 
-	// Only Run uses the rest. state and addresses are read again when the log has changed.
-	state     fsm.State
-	addresses []netip.Addr
-	kernel    map[netip.Addr]*kernelHistory // by floating IP
-	public    []netip.Addr                  // this machine's own addresses on the clients' side
-	targets   []target                      // of the last round
-	histories map[destination]*probeHistory
-	looks     map[netip.Addr]*clientLook // by floating IP
+	// Only Run uses the following fields. state and addresses are read again when the log has changed.
+	state         fsm.State
+	addresses     []netip.Addr
+	kernel        map[netip.Addr]*kernelHistory // by floating IP
+	public        []netip.Addr                  // this machine's own addresses on the clients' side
+	targets       []target                      // of the last round
+	histories     map[destination]*probeHistory
+	clientWatches map[netip.Addr]*clientWatch // by floating IP
 }
 
-// New returns a Watcher. Run must follow.
+// New returns a Watcher, which does nothing until Run is called.
 func New(o Options, c Cluster) *Watcher {
 	w := &Watcher{network: o.Network, locate: o.Locate, carrying: o.Carrying, cluster: c, changed: make(chan struct{}, 1)}
 	w.settings.Store(&o.Settings)
 	w.location.Store(&Location{})
-	w.forget()
+	w.resetObservations()
 	return w
 }
 
-// SetSettings changes the settings soon.
+// SetSettings changes the settings. They take effect in the next round, which follows soon.
 func (w *Watcher) SetSettings(s Settings) {
 	w.settings.Store(&s)
 	w.LogChanged()
@@ -109,12 +110,12 @@ func (w *Watcher) LogChanged() {
 	}
 }
 
-// Run reports until ctx ends.
+// Run gathers and reports the facts in rounds, until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	if w.isBalancer() {
-		wg.Go(func() { w.keepLocated(ctx) })
+		wg.Go(func() { w.runLocationUpdates(ctx) })
 	}
 	w.readState()
 	timer := time.NewTimer(0)
@@ -143,7 +144,7 @@ func (w *Watcher) awaitRound(ctx context.Context, due <-chan time.Time) bool {
 		select {
 		case <-ctx.Done():
 		case <-due:
-		case <-time.After(afterChange):
+		case <-time.After(logChangeDelay):
 		}
 	}
 	select {
@@ -162,30 +163,32 @@ func (w *Watcher) readState() {
 	w.addresses = w.addresses[:min(len(w.addresses), MaxAddresses)]
 }
 
-// forget deletes all that the Watcher has seen.
-func (w *Watcher) forget() {
+// resetObservations deletes all that the Watcher has seen.
+func (w *Watcher) resetObservations() {
 	w.kernel = map[netip.Addr]*kernelHistory{}
-	w.public, w.targets = nil, nil
-	w.histories, w.looks = map[destination]*probeHistory{}, map[netip.Addr]*clientLook{}
+	w.public = nil
+	w.targets = nil
+	w.histories = map[destination]*probeHistory{}
+	w.clientWatches = map[netip.Addr]*clientWatch{}
 }
 
 // runRound gathers the facts once and reports them. It returns whether the next round should follow quickly.
 func (w *Watcher) runRound(ctx context.Context) (hurry bool) {
 	if !w.settings.Load().Enabled {
-		w.forget()
+		w.resetObservations()
 		w.cluster.Report(nil)
 		return false
 	}
 	var facts fsm.Outside
-	w.updateLooks(time.Now())
-	w.probe(ctx, time.Now())
+	w.updateClientWatches(time.Now())
+	w.sendDueProbes(ctx, time.Now())
 	hurry = w.addProbeResults(&facts)
 	if w.isBalancer() {
 		now := time.Now() // The probes may have waited.
-		w.describeSelf(&facts)
-		faultPending := w.askKernel(&facts, now)
-		looking := w.addVisits(&facts, now)
-		hurry = hurry || faultPending || looking
+		w.addOwnEndpoints(&facts)
+		faultPending := w.addKernelFaults(&facts, now)
+		awaitingClient := w.addVisits(&facts, now)
+		hurry = hurry || faultPending || awaitingClient
 	}
 	if ctx.Err() == nil {
 		w.cluster.Report(&facts)
@@ -193,8 +196,9 @@ func (w *Watcher) runRound(ctx context.Context) (hurry bool) {
 	return hurry
 }
 
-// holderOf returns the member that has ip and whose checks pass; "" if there is none, or while ip moves.
-func (w *Watcher) holderOf(ip netip.Addr) string {
+// healthyHolderOf returns the member that has ip. It returns "" if no member has ip, if the holder's checks fail, or while
+// ip moves.
+func (w *Watcher) healthyHolderOf(ip netip.Addr) string {
 	id, moving := w.state.HolderOf(ip)
 	health := w.state.Reports[id].Health
 	if moving || health != fsm.HealthOK && health != fsm.HealthDegraded {
