@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Addresses returns the addresses of this machine's interfaces, each with its network.
+// Addresses returns the addresses of this machine's interfaces, each with its prefix length.
 func Addresses() (own []netip.Prefix, err error) {
 	all, err := net.InterfaceAddrs()
 	for _, a := range all {
@@ -18,7 +18,8 @@ func Addresses() (own []netip.Prefix, err error) {
 	return own, err
 }
 
-// IsOwn reports whether this machine has the address ip, or cannot know: a unit may forbid netlink.
+// IsOwn reports whether this machine has the address ip. It also returns true if the addresses cannot be listed, because a
+// systemd unit may forbid netlink.
 func IsOwn(ip netip.Addr) bool {
 	if ip.IsLoopback() {
 		return true

@@ -7,16 +7,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Confirmed returns how many bytes of c the other side has confirmed, and whether it has ended its side of the connection.
+// Confirmed returns how many bytes of c the peer has acknowledged, and whether the peer has closed its side of the
+// connection.
 func Confirmed(c *net.TCPConn) (bytes int, ended bool, err error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return 0, false, err
 	}
 	var info *unix.TCPInfo
-	failed := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
-	if err = cmp.Or(failed, err); err != nil {
+	controlErr := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
+	err = cmp.Or(controlErr, err)
+	if err != nil {
 		return 0, false, err
 	}
-	return int(info.Bytes_acked) - 1, info.State == unix.BPF_TCP_CLOSE_WAIT, nil // the first one was for the connection itself
+	return int(info.Bytes_acked) - 1, info.State == unix.BPF_TCP_CLOSE_WAIT, nil // The SYN counts as one byte.
 }

@@ -12,23 +12,23 @@ import (
 )
 
 // Connect returns nil if a TCP connection to address (host:port) would be accepted. If nothing listens there, the error
-// is syscall.ECONNREFUSED to errors.Is. No program gets the connection: a database behind a balancer would count it as an
-// attack.
+// wraps syscall.ECONNREFUSED. The handshake is not completed, so no program gets the connection: a database behind a
+// balancer would count it as an attack.
 func Connect(ctx context.Context, address string) error {
-	if at, err := netip.ParseAddrPort(address); err == nil && IsOwn(at.Addr()) && listens(at) {
+	if at, err := netip.ParseAddrPort(address); err == nil && IsOwn(at.Addr()) && isListeningWithEmptyQueue(at) {
 		return nil
 	}
-	dialer := net.Dialer{Control: withoutLastPacket}
+	dialer := net.Dialer{Control: delayFinalAck}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return err
 	}
-	return errors.Join(conn.(*net.TCPConn).SetLinger(0), conn.Close()) // a reset, in place of the last packet
+	return errors.Join(conn.(*net.TCPConn).SetLinger(0), conn.Close()) // This sends a reset in place of the final ACK.
 }
 
-// listens reports whether a socket of this machine listens at address, and no connection waits there. It is false if the
-// kernel cannot tell: a unit may forbid netlink, and Docker may redirect the port.
-func listens(address netip.AddrPort) bool {
+// isListeningWithEmptyQueue reports whether a socket of this machine listens at address, and no connection waits there. It
+// returns false if the kernel cannot tell: a systemd unit may forbid netlink, and Docker may redirect the port.
+func isListeningWithEmptyQueue(address netip.AddrPort) bool {
 	sockets, err := OpenSockets()
 	if err != nil {
 		return false
@@ -38,14 +38,14 @@ func listens(address netip.AddrPort) bool {
 	return err == nil && listening && waiting == 0
 }
 
-// withoutLastPacket delays the last packet of the handshake by up to 200 ms, as HAProxy does in its own checks. Until it
-// arrives, the other kernel has no connection for its program.
-func withoutLastPacket(_, _ string, socket syscall.RawConn) error {
+// delayFinalAck delays the last packet of the TCP handshake by up to 200 ms, as HAProxy does in its own checks. Until the
+// packet arrives, the peer's kernel does not pass the connection to the listening program.
+func delayFinalAck(_, _ string, socket syscall.RawConn) error {
 	var err error
-	failed := socket.Control(func(fd uintptr) {
+	controlErr := socket.Control(func(fd uintptr) {
 		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0)
 	})
-	return errors.Join(failed, err)
+	return errors.Join(controlErr, err)
 }
 
 // TimedOut reports whether err means that there was no answer in time.

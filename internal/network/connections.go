@@ -22,12 +22,12 @@ const connectedStates = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_FIN_WAIT1 
 // Connection is a TCP connection as this machine sees it.
 type Connection struct{ Local, Remote netip.AddrPort }
 
-// Connections calls each for the connections at this local port, in both families.
+// Connections calls the function each for every connection at this local port, in IPv4 and IPv6.
 func (s *Sockets) Connections(port uint16, each func(Connection)) error {
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		r := diagRequest{Family: family, States: connectedStates}
 		binary.BigEndian.PutUint16(r.ID.LocalPort[:], port)
-		if err := s.execute(r, unix.NLM_F_DUMP, func(answer []byte) {
+		if err := s.querySockets(r, unix.NLM_F_DUMP, func(answer []byte) {
 			if len(answer) >= fixedSize {
 				each(parseConnection(answer))
 			}
@@ -44,11 +44,11 @@ func parseConnection(answer []byte) Connection {
 	if answer[0] == unix.AF_INET {
 		size = 4
 	}
-	end := func(port, address []byte) netip.AddrPort {
+	parseEndpoint := func(port, address []byte) netip.AddrPort {
 		ip, _ := netip.AddrFromSlice(address[:size])
 		return netip.AddrPortFrom(ip.Unmap(), binary.BigEndian.Uint16(port))
 	}
-	return Connection{Local: end(answer[4:], answer[8:]), Remote: end(answer[6:], answer[24:])}
+	return Connection{Local: parseEndpoint(answer[4:], answer[8:]), Remote: parseEndpoint(answer[6:], answer[24:])}
 }
 
 // SharesNetwork reports whether the process pid is in the network namespace of this process. The files in /proc/PID/net
@@ -75,7 +75,8 @@ func SocketsOf(pid int, connected func(Connection), listening func(netip.AddrPor
 		}
 		lines := bufio.NewScanner(file)
 		for lines.Scan() {
-			switch c, state := parseSocketLine(lines.Text()); {
+			c, state := parseSocketLine(lines.Text())
+			switch {
 			case state == unix.BPF_TCP_LISTEN:
 				listening(c.Local)
 			case connectedStates&(1<<state) != 0:

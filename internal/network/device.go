@@ -9,18 +9,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// queueAtDevices is like Queue for the sockets that listen at one device only, as after `bind … interface eth0`. The kernel
-// finds these only in a list, or for one who knows the device.
+// queueAtDevices is like Queue for the sockets that are bound to one device, as after `bind … interface eth0`. It lists all
+// sockets, because a direct lookup finds a bound socket only if the device is known.
 func (s *Sockets) queueAtDevices(address netip.AddrPort) (waiting int, listening bool, err error) {
 	ip := address.Addr()
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		r := diagRequest{Family: family}
 		binary.BigEndian.PutUint16(r.ID.LocalPort[:], address.Port())
-		if err := s.execute(r, unix.NLM_F_DUMP, func(answer []byte) {
+		if err := s.querySockets(r, unix.NLM_F_DUMP, func(answer []byte) {
 			socket := parseAnswer(answer)
-			at, both, _ := parseListener(answer)
-			matches := at.Addr().Unmap() == ip || at.Addr().IsUnspecified() && (both || at.Addr().Is4() == ip.Is4())
-			if socket.ID.Device != 0 && at.Port() == address.Port() && matches && arrivesAt(int(socket.ID.Device), ip) {
+			at, dualStack, _ := parseListener(answer)
+			matches := at.Addr().Unmap() == ip || at.Addr().IsUnspecified() && (dualStack || at.Addr().Is4() == ip.Is4())
+			if socket.ID.Device != 0 && at.Port() == address.Port() && matches && canArriveAt(int(socket.ID.Device), ip) {
 				waiting, listening = max(waiting, int(socket.Waiting)), true
 			}
 		}); err != nil {
@@ -30,10 +30,10 @@ func (s *Sockets) queueAtDevices(address netip.AddrPort) (waiting int, listening
 	return waiting, listening, nil
 }
 
-// arrivesAt reports whether connections to ip may arrive at the device with this index. Those to an address that is on lo or
-// on no device, as a floating IP is, may arrive at any.
-func arrivesAt(device int, ip netip.Addr) bool {
-	all, _ := net.Interfaces() // Without them, nothing speaks against the device.
+// canArriveAt reports whether connections to ip may arrive at the device with this index. If ip is on lo or on no device, as
+// a floating IP is, connections may arrive at any device.
+func canArriveAt(device int, ip netip.Addr) bool {
+	all, _ := net.Interfaces() // If the interfaces cannot be listed, every device counts as possible.
 	elsewhere := false
 	for _, i := range all {
 		has := ip.IsLoopback()

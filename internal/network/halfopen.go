@@ -10,31 +10,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pollSlice is how long HalfOpen waits at a time, before it looks whether its context has ended.
-const pollSlice = 50 * time.Millisecond
+// pollInterval is how long HalfOpen waits at a time, before it checks whether its context has ended.
+const pollInterval = 50 * time.Millisecond
 
 // HalfOpen is like [Connect] for several addresses at once, but it always sends packets, and it uses only the calling thread:
 // waking other threads would cost more than the probes. It returns an error or nil for each address.
 func HalfOpen(ctx context.Context, addresses []netip.AddrPort) []error {
-	errs, sockets := make([]error, len(addresses)), make([]unix.PollFd, len(addresses))
+	errs := make([]error, len(addresses))
+	sockets := make([]unix.PollFd, len(addresses))
 	waiting := 0
 	for i, address := range addresses {
 		fd, err := beginConnect(address)
-		sockets[i], errs[i] = unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT}, err
+		sockets[i] = unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT}
+		errs[i] = err
 		if err == nil {
 			waiting++
 		}
 	}
 	for waiting > 0 {
-		// The last pass does not wait. It collects what has come while this process was not running.
+		// The last pass does not wait. It collects the answers that have arrived while this process was not running.
 		timeout, ended := pollTimeout(ctx)
 		_, _ = unix.Poll(sockets, int(timeout.Milliseconds())) // An interrupted call is repeated.
 		for i, s := range sockets {
 			if s.Fd < 0 || s.Revents == 0 && !ended {
 				continue
 			}
-			errs[i] = connectResult(s)
-			_ = unix.Close(int(s.Fd)) // a reset, in place of the last packet
+			errs[i] = readConnectResult(s)
+			_ = unix.Close(int(s.Fd)) // This sends a reset in place of the final ACK.
 			sockets[i].Fd = -1
 			waiting--
 		}
@@ -44,7 +46,7 @@ func HalfOpen(ctx context.Context, addresses []netip.AddrPort) []error {
 
 // pollTimeout returns how long to wait for the next answers, and whether the time is over.
 func pollTimeout(ctx context.Context) (timeout time.Duration, ended bool) {
-	timeout = pollSlice
+	timeout = pollInterval
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline))
 	}
@@ -78,7 +80,9 @@ func beginConnect(address netip.AddrPort) (fd int, err error) {
 	return fd, nil
 }
 
-func connectResult(s unix.PollFd) error {
+// readConnectResult returns the outcome of the connect on a socket that has been polled: nil, a timeout, or the socket's
+// error.
+func readConnectResult(s unix.PollFd) error {
 	if s.Revents == 0 {
 		return context.DeadlineExceeded
 	}
@@ -89,7 +93,7 @@ func connectResult(s unix.PollFd) error {
 	return err
 }
 
-// ConnectFrom makes a whole connection from an address of this machine, and closes it in order. It sends no data.
+// ConnectFrom completes a TCP connection from an address of this machine, and closes it without a reset. It sends no data.
 func ConnectFrom(ctx context.Context, from netip.Addr, to netip.AddrPort) error {
 	dialer := net.Dialer{KeepAlive: -1}
 	conn, err := dialer.DialTCP(ctx, "tcp", netip.AddrPortFrom(from, 0), to)

@@ -16,57 +16,60 @@ import (
 	"github.com/buoy-lb/buoy/internal/proc"
 )
 
-// What the kernel's answer about a socket has after its fixed part, from linux/inet_diag.h.
+// The kernel's answer about a socket has a part of fixed size, and then attributes. The numbers are from linux/inet_diag.h.
 const (
 	attributeV6Only = 11
 	attributeCgroup = 21
 	fixedSize       = 72
 )
 
-// mostFiles is how many open files of a process are read. A program opens the sockets at which it listens first.
-const mostFiles = 4096
+// maxOpenFiles is how many open files of a process are read. That suffices, because a program opens its listening sockets
+// first.
+const maxOpenFiles = 4096
 
-// groupPath matches the control group of version 2 in /proc/PID/cgroup, unless that is the one of the whole machine.
-var groupPath = regexp.MustCompile(`(?m)^0::(/.+)$`)
+// cgroupPattern matches the control group of version 2 in /proc/PID/cgroup, unless it is the root group.
+var cgroupPattern = regexp.MustCompile(`(?m)^0::(/.+)$`)
 
-// owner is what the kernel says about whose socket it is.
-type owner struct {
+// socketOwner holds the IDs by which a socket can be traced to a process.
+type socketOwner struct {
 	cgroup uint64 // 0 if that is not known
 	inode  uint32 // of the socket
 }
 
-// Listeners returns the addresses at which the process pid listens for TCP. One for both families is that of each. It
-// uses the control group or, if other programs are in it, the open files, which only root and the same user may see.
+// Listeners returns the addresses at which the process pid listens for TCP. A dual-stack socket yields an address for each
+// family. Listeners finds the sockets by the process's control group. If other programs are in that group, it uses the
+// process's open files, which only root and the same user may see.
 func (s *Sockets) Listeners(pid int) ([]netip.AddrPort, error) {
 	p := proc.Of(pid)
-	if group := ownGroup(p); group != 0 {
-		return s.listeners(func(o owner) bool { return o.cgroup == group })
+	if group := findExclusiveCgroup(p); group != 0 {
+		return s.findListeners(func(o socketOwner) bool { return o.cgroup == group })
 	}
-	files, err := socketFiles(p)
+	files, err := readSocketInodes(p)
 	if err != nil {
 		return nil, fmt.Errorf("find out where process %d listens: %w", pid, err)
 	}
-	return s.listeners(func(o owner) bool { return files[o.inode] })
+	return s.findListeners(func(o socketOwner) bool { return files[o.inode] })
 }
 
 // Open reports whether a program listens at one of these addresses, which Listeners has returned.
 func (s *Sockets) Open(addresses []netip.AddrPort) (bool, error) {
-	all, err := s.listeners(func(owner) bool { return true })
+	all, err := s.findListeners(func(socketOwner) bool { return true })
 	return slices.ContainsFunc(addresses, func(a netip.AddrPort) bool { return slices.Contains(all, a) }), err
 }
 
-// ownGroup returns the ID of the control group of p. It returns 0 if other programs are in it, too, or if control groups
-// of version 2 are missing.
-func ownGroup(p proc.Process) uint64 {
-	path := groupPath.FindStringSubmatch(p.Read("cgroup"))
+// findExclusiveCgroup returns the ID of the control group of p. It returns 0 if other programs are in the group too, or if
+// control groups of version 2 are missing.
+func findExclusiveCgroup(p proc.Process) uint64 {
+	path := cgroupPattern.FindStringSubmatch(p.Read("cgroup"))
 	if path == nil {
 		return 0
 	}
-	for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} { // the second one beside version 1
+	// The second path is used where control groups of version 1 are mounted too.
+	for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
 		var fs unix.Statfs_t
 		var group unix.Stat_t
 		if unix.Statfs(root, &fs) == nil && fs.Type == unix.CGROUP2_SUPER_MAGIC && unix.Stat(root+path[1], &group) == nil {
-			if alone(p.Name(), root+path[1]) {
+			if isOnlyProgramInCgroup(p.Name(), root+path[1]) {
 				return group.Ino
 			}
 		}
@@ -74,8 +77,8 @@ func ownGroup(p proc.Process) uint64 {
 	return 0
 }
 
-// alone reports whether each process of the control group has this name, or a parent that has it.
-func alone(name, group string) bool {
+// isOnlyProgramInCgroup reports whether each process of the control group has this name, or has a parent with this name.
+func isOnlyProgramInCgroup(name, group string) bool {
 	members, err := os.ReadFile(group + "/cgroup.procs")
 	return err == nil && !slices.ContainsFunc(strings.Fields(string(members)), func(id string) bool {
 		p := proc.Process("/proc/" + id)
@@ -83,14 +86,14 @@ func alone(name, group string) bool {
 	})
 }
 
-// socketFiles returns the inodes of the sockets that the process has open.
-func socketFiles(p proc.Process) (map[uint32]bool, error) {
+// readSocketInodes returns the inodes of the sockets that the process has open.
+func readSocketInodes(p proc.Process) (map[uint32]bool, error) {
 	dir, err := os.Open(string(p) + "/fd")
 	if err != nil {
 		return nil, err
 	}
 	defer dir.Close()
-	names, err := dir.Readdirnames(mostFiles)
+	names, err := dir.Readdirnames(maxOpenFiles)
 	found := map[uint32]bool{}
 	for _, name := range names {
 		link, err := os.Readlink(dir.Name() + "/" + name)
@@ -105,15 +108,15 @@ func socketFiles(p proc.Process) (map[uint32]bool, error) {
 	return found, err
 }
 
-// listeners returns the addresses of the listening sockets whose owner matches.
-func (s *Sockets) listeners(match func(owner) bool) (found []netip.AddrPort, err error) {
+// findListeners returns the addresses of the listening sockets whose owner matches.
+func (s *Sockets) findListeners(match func(socketOwner) bool) (found []netip.AddrPort, err error) {
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		if err := s.execute(diagRequest{Family: family}, unix.NLM_F_DUMP, func(answer []byte) {
-			at, both, o := parseListener(answer)
+		if err := s.querySockets(diagRequest{Family: family}, unix.NLM_F_DUMP, func(answer []byte) {
+			at, dualStack, o := parseListener(answer)
 			if match(o) {
 				found = append(found, at)
 			}
-			if match(o) && both {
+			if match(o) && dualStack {
 				found = append(found, netip.AddrPortFrom(netip.IPv4Unspecified(), at.Port()))
 			}
 		}); err != nil {
@@ -124,7 +127,7 @@ func (s *Sockets) listeners(match func(owner) bool) (found []netip.AddrPort, err
 }
 
 // parseListener returns the address of a socket, whether it also listens for IPv4, and its owner.
-func parseListener(answer []byte) (at netip.AddrPort, both bool, o owner) {
+func parseListener(answer []byte) (at netip.AddrPort, dualStack bool, o socketOwner) {
 	var socket diagAnswer
 	if _, err := binary.Decode(answer, binary.NativeEndian, &socket); err != nil || len(answer) < fixedSize {
 		return at, false, o
@@ -133,15 +136,16 @@ func parseListener(answer []byte) (at netip.AddrPort, both bool, o owner) {
 	if answer[0] == unix.AF_INET {
 		ip = netip.AddrFrom4([4]byte(socket.ID.Local[:4]))
 	}
-	both, o.inode = ip == netip.IPv6Unspecified(), socket.Inode
-	attributes, _ := nl.ParseRouteAttr(answer[fixedSize:]) // what cannot be read is missing
+	dualStack = ip == netip.IPv6Unspecified()
+	o.inode = socket.Inode
+	attributes, _ := nl.ParseRouteAttr(answer[fixedSize:]) // Attributes that cannot be parsed count as missing.
 	for _, a := range attributes {
 		switch {
 		case a.Attr.Type == attributeCgroup && len(a.Value) >= 8:
 			o.cgroup = binary.NativeEndian.Uint64(a.Value)
 		case a.Attr.Type == attributeV6Only && len(a.Value) > 0 && a.Value[0] != 0:
-			both = false
+			dualStack = false
 		}
 	}
-	return netip.AddrPortFrom(ip, binary.BigEndian.Uint16(socket.ID.LocalPort[:])), both, o
+	return netip.AddrPortFrom(ip, binary.BigEndian.Uint16(socket.ID.LocalPort[:])), dualStack, o
 }

@@ -35,7 +35,7 @@ func TestListeners(t *testing.T) {
 		want = append(want, l.Addr().(*net.TCPAddr).AddrPort())
 	}
 	want = append(want, netip.AddrPortFrom(netip.IPv4Unspecified(), want[3].Port())) // for both families
-	if ownGroup(proc.Of(os.Getpid())) == 0 {
+	if findExclusiveCgroup(proc.Of(os.Getpid())) == 0 {
 		t.Error("only this process is in the control group, but that is not used")
 	}
 	found, err := s.Listeners(os.Getpid())

@@ -8,11 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// netlinkConn asks the kernel questions. The bridge asks up to 50 times a second. A netlink library would let Go's
-// scheduler watch the socket, and wake another thread for each answer.
+// netlinkConn is a raw netlink socket for queries to the kernel. The bridge sends up to 50 queries a second. A netlink
+// library would let Go's scheduler watch the socket, and wake another thread for each answer.
 type netlinkConn struct {
 	fd       int
-	sequence uint32 // of the last request
+	sequence uint32 // the sequence number of the last request
 	buffer   [32 << 10]byte
 }
 
@@ -27,24 +27,25 @@ func openNetlink(protocol int) (*netlinkConn, error) {
 // Close ends the connection to the kernel.
 func (c *netlinkConn) Close() { _ = unix.Close(c.fd) }
 
-// request sends a question, and calls use with each of the kernel's answers.
-func (c *netlinkConn) request(kind, flags uint16, question []byte, use func(answer []byte)) error {
+// sendRequest sends a request with this payload, and calls use with each of the kernel's answers.
+func (c *netlinkConn) sendRequest(kind, flags uint16, payload []byte, use func(answer []byte)) error {
 	c.sequence++
-	message := make([]byte, unix.NLMSG_HDRLEN, unix.NLMSG_HDRLEN+len(question))
+	message := make([]byte, unix.NLMSG_HDRLEN, unix.NLMSG_HDRLEN+len(payload))
 	binary.NativeEndian.PutUint32(message, uint32(cap(message)))
 	binary.NativeEndian.PutUint16(message[4:], kind)
 	binary.NativeEndian.PutUint16(message[6:], unix.NLM_F_REQUEST|flags)
 	binary.NativeEndian.PutUint32(message[8:], c.sequence)
-	err := unix.Sendto(c.fd, append(message, question...), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK})
+	err := unix.Sendto(c.fd, append(message, payload...), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK})
 	for done := false; err == nil && !done; {
-		done, err = c.receive(use, flags&unix.NLM_F_DUMP != 0)
+		done, err = c.receiveAnswers(use, flags&unix.NLM_F_DUMP != 0)
 	}
 	return err
 }
 
-// receive calls use with the next answers, several for a list. done says that there are no more. The kernel has them ready
-// when it has taken the request.
-func (c *netlinkConn) receive(use func(answer []byte), list bool) (done bool, err error) {
+// receiveAnswers reads one datagram and calls use with each answer in it. list says that the request has several answers,
+// and done that no more answers follow. It does not wait, because the kernel has the answers ready once it has taken the
+// request.
+func (c *netlinkConn) receiveAnswers(use func(answer []byte), list bool) (done bool, err error) {
 	n, _, err := unix.Recvfrom(c.fd, c.buffer[:], unix.MSG_DONTWAIT)
 	if err != nil {
 		return false, err
@@ -52,7 +53,8 @@ func (c *netlinkConn) receive(use func(answer []byte), list bool) (done bool, er
 	messages, err := syscall.ParseNetlinkMessage(c.buffer[:n])
 	for _, m := range messages {
 		switch {
-		case m.Header.Seq != c.sequence: // of a request that has failed
+		case m.Header.Seq != c.sequence:
+			continue // This answer is left over from an earlier request that has failed.
 		case m.Header.Type == unix.NLMSG_ERROR, m.Header.Type == unix.NLMSG_DONE:
 			if code := int32(binary.NativeEndian.Uint32(m.Data)); code != 0 {
 				return true, unix.Errno(-code)

@@ -66,7 +66,7 @@ func TestHalfOpenEndsWithItsContext(t *testing.T) {
 	}
 	defer conn.Close()
 	for err == nil { // until that connection is in the queue
-		ctx, cancel := context.WithTimeout(t.Context(), 2*pollSlice)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*pollInterval)
 		err = HalfOpen(ctx, []netip.AddrPort{at})[0]
 		cancel()
 	}

@@ -24,7 +24,7 @@ type Route struct {
 	Carrier   bool
 }
 
-// Routes asks the kernel about its routes (rtnetlink(7)). It needs no privileges, and sends no packet. It is not safe for
+// Routes queries the kernel's routes (rtnetlink(7)). It needs no privileges, and sends no packet. It is not safe for
 // concurrent use.
 type Routes struct{ *netlinkConn }
 
@@ -41,19 +41,19 @@ func OpenRoutes() (*Routes, error) {
 // may be the zero Addr.
 func (r *Routes) Lookup(from, to netip.Addr) (Route, error) {
 	header := nl.RtMsg{RtMsg: unix.RtMsg{Family: uint8(familyOf(to)), Dst_len: uint8(to.BitLen()), Src_len: uint8(from.BitLen())}}
-	question := append(header.Serialize(), nl.NewRtAttr(unix.RTA_DST, to.AsSlice()).Serialize()...)
+	payload := append(header.Serialize(), nl.NewRtAttr(unix.RTA_DST, to.AsSlice()).Serialize()...)
 	if from.IsValid() {
-		question = append(question, nl.NewRtAttr(unix.RTA_SRC, from.AsSlice()).Serialize()...)
+		payload = append(payload, nl.NewRtAttr(unix.RTA_SRC, from.AsSlice()).Serialize()...)
 	}
 	var route Route
 	var link uint32
-	err := r.request(unix.RTM_GETROUTE, 0, question, func(answer []byte) { route, link = parseRoute(answer) })
+	err := r.sendRequest(unix.RTM_GETROUTE, 0, payload, func(answer []byte) { route, link = parseRoute(answer) })
 	switch {
 	// The last three errors stand for routes of the types unreachable, blackhole and prohibit.
 	case errors.Is(err, unix.ENETUNREACH), errors.Is(err, unix.EHOSTUNREACH), errors.Is(err, unix.EINVAL), errors.Is(err, unix.EACCES):
 		return Route{}, ErrNoRoute
 	case err == nil && !route.Local:
-		route.Interface, route.Carrier, err = r.linkState(link)
+		route.Interface, route.Carrier, err = r.readLinkState(link)
 	}
 	if err != nil {
 		return Route{}, fmt.Errorf("ask the kernel for the route to %s: %w", to, err)
@@ -69,7 +69,7 @@ func parseRoute(answer []byte) (route Route, link uint32) {
 	if nl.DeserializeRtMsg(answer).Type == unix.RTN_LOCAL {
 		return Route{Local: true}, 0
 	}
-	attributes, _ := nl.ParseRouteAttr(answer[unix.SizeofRtMsg:]) // what cannot be read is missing
+	attributes, _ := nl.ParseRouteAttr(answer[unix.SizeofRtMsg:]) // Attributes that cannot be parsed count as missing.
 	for _, a := range attributes {
 		switch {
 		case a.Attr.Type == unix.RTA_PREFSRC:
@@ -81,9 +81,9 @@ func parseRoute(answer []byte) (route Route, link uint32) {
 	return route, link
 }
 
-// linkState returns the name of the interface with this index, and whether its link works. Two ioctls cost less than
+// readLinkState returns the name of the interface with this index, and whether its link works. Two ioctls cost less than
 // netlink's answer, which contains all statistics.
-func (r *Routes) linkState(index uint32) (name string, carrier bool, err error) {
+func (r *Routes) readLinkState(index uint32) (name string, carrier bool, err error) {
 	link, err := unix.NewIfreq("")
 	if err != nil {
 		return "", false, err

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sockets asks the kernel about the TCP sockets that listen on this machine (sock_diag(7)). It needs no privileges. It is
-// not safe for concurrent use.
+// Sockets queries the kernel about the TCP sockets of this machine (sock_diag(7)). It needs no privileges. It is not safe
+// for concurrent use.
 type Sockets struct{ *netlinkConn }
 
 // OpenSockets returns a Sockets, which the caller must close.
@@ -50,10 +50,12 @@ type (
 
 // Queue returns how many connections wait to be accepted at address. listening is false if clients are refused there.
 func (s *Sockets) Queue(address netip.AddrPort) (waiting int, listening bool, err error) {
-	// HAProxy may have a socket for each thread, and the remote port chooses one of them.
+	// HAProxy may have a socket for each thread, and the remote port decides which socket is found. A random port samples
+	// all of them over time.
 	socket, err := s.findSocket(address, uint16(rand.Uint32()))
 	if err == nil && socket.State != unix.BPF_TCP_LISTEN {
-		// A connection from that port comes first, also in TIME_WAIT. No connection is from port 0.
+		// The lookup has found a connection from that port, perhaps in TIME_WAIT, instead of the listener. No connection
+		// comes from port 0.
 		socket, err = s.findSocket(address, 0)
 	}
 	waiting, listening = int(socket.Waiting), socket.State == unix.BPF_TCP_LISTEN
@@ -66,8 +68,8 @@ func (s *Sockets) Queue(address netip.AddrPort) (waiting int, listening bool, er
 	return waiting, listening, nil
 }
 
-// findSocket returns the socket that would get a packet to address from remotePort of the same IP address. That costs less
-// than a list. Without such a socket, the error is ENOENT.
+// findSocket returns the socket that would get a packet to address from remotePort of the same IP address. This lookup costs
+// less than listing the sockets. If there is no such socket, the error is ENOENT.
 func (s *Sockets) findSocket(address netip.AddrPort, remotePort uint16) (socket diagAnswer, err error) {
 	r := diagRequest{Family: unix.AF_INET}
 	if address.Addr().Is6() {
@@ -77,26 +79,26 @@ func (s *Sockets) findSocket(address netip.AddrPort, remotePort uint16) (socket 
 	binary.BigEndian.PutUint16(r.ID.LocalPort[:], address.Port())
 	r.ID.Remote = r.ID.Local // The program of buoy bridge lets packets from the address itself pass.
 	binary.BigEndian.PutUint16(r.ID.RemotePort[:], remotePort)
-	err = s.execute(r, 0, func(answer []byte) { socket = parseAnswer(answer) })
+	err = s.querySockets(r, 0, func(answer []byte) { socket = parseAnswer(answer) })
 	if err == nil && socket.State == 0 {
 		err = errors.New("it has not answered")
 	}
 	return socket, err
 }
 
-// Waiting returns how many connections to address wait to be accepted. Without an IP address, these are the ones at all
-// addresses of this machine.
+// Waiting returns how many connections to address wait to be accepted. If address has no IP address, it counts the
+// connections to the port at all addresses of this machine.
 func (s *Sockets) Waiting(address netip.AddrPort) (int, error) {
 	waiting := map[netip.Addr]int{} // by where the sockets listen
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		r := diagRequest{Family: family}
 		binary.BigEndian.PutUint16(r.ID.LocalPort[:], address.Port())
-		if err := s.execute(r, unix.NLM_F_DUMP, func(answer []byte) {
-			at, both, _ := parseListener(answer)
+		if err := s.querySockets(r, unix.NLM_F_DUMP, func(answer []byte) {
+			at, dualStack, _ := parseListener(answer)
 			n := int(parseAnswer(answer).Waiting)
 			waiting[at.Addr()] += n
 			waiting[netip.Addr{}] += n
-			if both {
+			if dualStack {
 				waiting[netip.IPv4Unspecified()] += n
 			}
 		}); err != nil {
@@ -112,16 +114,16 @@ func (s *Sockets) Waiting(address netip.AddrPort) (int, error) {
 	return waiting[netip.IPv6Unspecified()], nil
 }
 
-// execute calls use with each of the kernel's answers about the sockets that r describes. Without States, these are the
-// listening sockets.
-func (s *Sockets) execute(r diagRequest, flags uint16, use func(answer []byte)) error {
+// querySockets calls use with each of the kernel's answers about the sockets that r describes. If r.States is 0, it selects
+// the listening sockets.
+func (s *Sockets) querySockets(r diagRequest, flags uint16, use func(answer []byte)) error {
 	r.Protocol, r.States = unix.IPPROTO_TCP, cmp.Or(r.States, 1<<unix.BPF_TCP_LISTEN)
-	r.ID.Cookie = [2]uint32{^uint32(0), ^uint32(0)} // any
-	question, err := binary.Append(nil, binary.NativeEndian, r)
+	r.ID.Cookie = [2]uint32{^uint32(0), ^uint32(0)} // INET_DIAG_NOCOOKIE: any socket matches
+	payload, err := binary.Append(nil, binary.NativeEndian, r)
 	if err != nil {
 		return err
 	}
-	return s.request(unix.SOCK_DIAG_BY_FAMILY, flags, question, use)
+	return s.sendRequest(unix.SOCK_DIAG_BY_FAMILY, flags, payload, use)
 }
 
 // parseAnswer returns the fixed part of the kernel's answer about a socket; the zero value if it is too short.
