@@ -22,7 +22,8 @@ func cleanExcept(s, kept string) string {
 	}, s)
 }
 
-// CleanError returns an error that wraps err, and whose text is clean. It returns err itself if that is nil or clean.
+// CleanError returns an error that wraps err, and whose text has passed through Clean. It returns err itself if err is nil
+// or its text is clean already.
 func CleanError(err error) error {
 	if err == nil || Clean(err.Error()) == err.Error() {
 		return err
@@ -36,8 +37,8 @@ func (e cleanedError) Error() string { return Clean(e.error.Error()) }
 
 func (e cleanedError) Unwrap() error { return e.error }
 
-// CleanFields applies clean to each string in what pointer points at, a value that has just been decoded. So a field that is
-// added to a message later cannot be forgotten.
+// CleanFields applies clean to each string in the value that pointer points at, usually a message that has just been
+// decoded. It uses reflection, so that a field that is added to the message later cannot be forgotten.
 func CleanFields(pointer any, clean func(string) string) {
 	cleanValue(reflect.ValueOf(pointer).Elem(), clean)
 }
@@ -68,10 +69,11 @@ func cleanValue(v reflect.Value, clean func(string) string) {
 			v.SetMapIndex(cleanCopy(key, clean), value)
 		}
 	default:
+		// Numbers and booleans hold no text. Values in interfaces are not cleaned.
 	}
 }
 
-// cleanCopy returns a clean copy of a key or a value of a map, which cannot be changed in place.
+// cleanCopy returns a clean copy of a map's key or value. A copy is needed because reflection cannot change them in place.
 func cleanCopy(v reflect.Value, clean func(string) string) reflect.Value {
 	copied := reflect.New(v.Type()).Elem()
 	copied.Set(v)

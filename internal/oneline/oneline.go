@@ -1,5 +1,5 @@
-// Package oneline makes text that others have written fit for a terminal, a log, a mail and a status. Callers clean
-// such text where it enters.
+// Package oneline makes text from other programs and machines safe to show in a terminal, a log, a mail or a status. Callers
+// clean the text where it enters buoy.
 package oneline
 
 import (
@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// longest is how many characters of a text are shown.
-const longest = 300
+// maxLength is how many characters of a text are shown.
+const maxLength = 300
 
 // Of returns s in one line, without unprintable characters and cut to 300 characters.
-func Of(s string) string { return Within(s, longest) }
+func Of(s string) string { return Within(s, maxLength) }
 
-// Within is like Of, with another number of characters.
+// Within is like Of, but cuts s to length characters.
 func Within(s string, length int) string {
 	s = strings.Join(strings.Fields(Clean(s)), " ")
 	if r := []rune(s); len(r) > length {
@@ -22,8 +22,8 @@ func Within(s string, length int) string {
 	return s
 }
 
-// WithoutNumbers returns text without the words that contain digits: request numbers and times differ although the
-// error is the same.
+// WithoutNumbers returns text without the words that contain digits. It lets callers recognise the same error again although
+// its request numbers and times differ.
 func WithoutNumbers(text string) string {
 	words := strings.Fields(text)
 	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return strings.ContainsAny(w, "0123456789") }), " ")
