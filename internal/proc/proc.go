@@ -9,19 +9,21 @@ import (
 	"strings"
 )
 
-// Process is the folder of a process or a thread in /proc. What cannot be read there, as after its end, is empty.
+// Process is the directory of a process or a thread in /proc. Its methods return empty values for what cannot be read, as
+// after the process has ended.
 type Process string
 
 // Of returns the process pid.
 func Of(pid int) Process { return Process("/proc/" + strconv.Itoa(pid)) }
 
-// All returns the processes that this one may see.
-func All() []Process { return folders("/proc") }
+// All returns the processes that this process may see.
+func All() []Process { return listProcessDirs("/proc") }
 
 // Threads returns the threads of the process.
-func (p Process) Threads() []Process { return folders(string(p) + "/task") }
+func (p Process) Threads() []Process { return listProcessDirs(string(p) + "/task") }
 
-func folders(dir string) (found []Process) {
+// listProcessDirs returns the entries of dir whose names are process or thread IDs.
+func listProcessDirs(dir string) (found []Process) {
 	paths, _ := filepath.Glob(dir + "/[1-9]*") // the pattern is valid
 	for _, path := range paths {
 		found = append(found, Process(path))
@@ -35,56 +37,61 @@ func (p Process) ID() int {
 	return id
 }
 
-// Name returns the name, which the kernel cuts to 15 bytes.
+// Name returns the name of the process, which the kernel cuts to 15 bytes.
 func (p Process) Name() string { return strings.TrimSuffix(p.Read("comm"), "\n") }
 
-// Runs reports whether the process has this name and has not ended: a zombie has.
+// Runs reports whether the process has this name and is still alive. A zombie does not count as alive.
 func (p Process) Runs(name string) bool {
-	if p.Name() != name { // costs less than the state
+	if p.Name() != name { // The name is cheaper to read than the state.
 		return false
 	}
 	state := p.Status("State")
 	return state != "" && !strings.ContainsAny(state, "ZX")
 }
 
-// Parent returns the process that has started this one.
+// Parent returns the parent process.
 func (p Process) Parent() Process { return "/proc/" + Process(p.Status("PPid")) }
 
 // Started returns when the process began, in the kernel's ticks since boot.
 func (p Process) Started() int {
 	_, fields, _ := strings.Cut(p.Read("stat"), ") ") // what follows the name
-	ticks, _ := strconv.Atoi(append(strings.Fields(fields), make([]string, 20)...)[19])
+	const startTimeIndex = 19
+	values := strings.Fields(fields)
+	if len(values) <= startTimeIndex {
+		return 0
+	}
+	ticks, _ := strconv.Atoi(values[startTimeIndex])
 	return ticks
 }
 
-// Runnable reports whether the thread uses a processor, or waits for one or for the disk.
+// Runnable reports whether the thread is running, or is waiting for a processor or for the disk.
 func (p Process) Runnable() bool { return strings.ContainsAny(p.Status("State"), "RD") }
 
-// Status returns a field of the file status.
+// Status returns a field of /proc/PID/status.
 func (p Process) Status(field string) string {
 	_, rest, _ := strings.Cut(p.Read("status"), "\n"+field+":")
 	value, _, _ := strings.Cut(rest, "\n")
 	return strings.TrimSpace(value)
 }
 
-// List returns the strings of a file in which each ends with a zero byte.
+// List returns the strings in a file of the process that ends each string with a zero byte, such as cmdline.
 func (p Process) List(file string) []string {
 	return strings.Split(strings.TrimSuffix(p.Read(file), "\x00"), "\x00")
 }
 
-// Read returns the text of a file.
+// Read returns the text of a file in the process's directory.
 func (p Process) Read(file string) string {
 	text, _ := os.ReadFile(string(p) + "/" + file)
 	return string(text)
 }
 
-// servicePath matches the path of a control group whose first part that is no slice is a service.
-var servicePath = regexp.MustCompile(`(?m)^\d+:[^:]*:/(?:[^/\n]+\.slice/)*([^/\n]+\.service)(?:/|$)`)
+// servicePattern matches the path of a control group that consists of any number of slices, followed by a service.
+var servicePattern = regexp.MustCompile(`(?m)^\d+:[^:]*:/(?:[^/\n]+\.slice/)*([^/\n]+\.service)(?:/|$)`)
 
-// Service returns the process's service of this machine's systemd. It returns "" if there is none, as for a container or a
-// service of a user.
+// Service returns the systemd system service that the process belongs to. It returns "" if there is no such service, as for
+// a process in a container or in a user's service.
 func (p Process) Service() string {
-	if found := servicePath.FindStringSubmatch(p.Read("cgroup")); found != nil && !strings.HasPrefix(found[1], "user@") {
+	if found := servicePattern.FindStringSubmatch(p.Read("cgroup")); found != nil && !strings.HasPrefix(found[1], "user@") {
 		return found[1]
 	}
 	return ""
