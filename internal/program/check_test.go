@@ -60,7 +60,7 @@ func TestCheckAcceptsOnlyPrograms(t *testing.T) {
 // could become root. Here the test's own user stands for root.
 func TestRootRunsOnlyWhatNobodyElseMayChange(t *testing.T) {
 	root := func(path string) error {
-		_, err := walk(path, func(at string, info os.FileInfo) error { return checkOwner(at, info, os.Geteuid()) })
+		_, err := walkPath(path, func(at string, info os.FileInfo) error { return checkOwner(at, info, os.Geteuid()) })
 		return err
 	}
 	dir, path := safe(t)

@@ -15,8 +15,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-// Flaw is why a command does not do what its author meant, as what is said about its program. The kernel runs a
-// program, and not a line of a shell; "": there is no flaw.
+// Flaw is the reason why a command does not do what its author meant, usually because the kernel runs a program and not a
+// line of a shell. Its text continues a sentence that begins with the program's name. "" means that there is no flaw.
 type Flaw string
 
 // All flaws but NeedsShell keep the program from starting.
@@ -28,16 +28,17 @@ const (
 	WindowsLines  Flaw = "has the line ends of Windows"
 )
 
-// Repair returns the flaw of a command, and a command that does what was meant. It judges only files that it can read.
+// Repair returns the flaw of a command, and a command that does what was meant. It finds no flaw in the content of a file
+// that it cannot read.
 func Repair(argv []string) (Flaw, []string) {
 	if len(argv) == 0 {
 		return "", nil
 	}
 	flaw, argv := repairScript(argv)
-	if word := shellWord(argv); word != "" {
+	if word := findShellSyntax(argv); word != "" {
 		text := make([]string, len(argv))
 		for i, arg := range argv {
-			text[i] = quote(arg)
+			text[i] = quoteForShell(arg)
 		}
 		argv = []string{"/bin/sh", "-c", strings.Join(text, " ")}
 		if flaw == "" {
@@ -47,7 +48,8 @@ func Repair(argv []string) (Flaw, []string) {
 	return flaw, argv
 }
 
-// Inspect returns the flaw of a command as an error with its remedy. It has no arguments, which may be secret.
+// Inspect returns the flaw of a command as an error with a remedy, or nil. The error omits the command's arguments, which
+// may be secret.
 func Inspect(argv []string) error {
 	flaw, _ := Repair(argv)
 	if flaw == "" {
@@ -57,7 +59,7 @@ func Inspect(argv []string) error {
 	err := fmt.Errorf("%s %s, so it cannot be started", name, flaw)
 	switch flaw {
 	case NeedsShell:
-		err = fmt.Errorf("%s %s, so %s is only an argument", name, flaw, operator.FindString(shellWord(argv)))
+		err = fmt.Errorf("%s %s, so %s is only an argument", name, flaw, operatorPattern.FindString(findShellSyntax(argv)))
 		return remedy.Add(err, `write [/bin/sh, -c, "%s ..."], with the whole line between the quotation marks`, name)
 	case NotExecutable:
 		return remedy.Add(err, "chmod +x %s", name)
@@ -70,27 +72,28 @@ func Inspect(argv []string) error {
 	}
 }
 
-// repairScript lets the interpreter of a script run it if the kernel would not.
+// repairScript returns the flaw that keeps the kernel from running a script, and a command that calls the script's
+// interpreter directly. If there is no flaw or no repair, it returns argv unchanged.
 func repairScript(argv []string) (Flaw, []string) {
 	script := argv[0]
 	info, err := os.Stat(script)
 	if err != nil || !info.Mode().IsRegular() || !filepath.IsAbs(script) {
 		return "", argv
 	}
-	head, text := firstLine(script)
+	head, text := readFirstLine(script)
 	line, hasInterpreter := strings.CutPrefix(head, "#!")
 	interpreter := strings.Fields(line)
 	flaw := Flaw("")
 	switch {
 	case !text && info.Mode()&0o111 == 0:
-		return NotExecutable, argv // and only that can be changed
+		return NotExecutable, argv // A binary has no interpreter that could run it instead.
 	case !text:
 		return "", argv
 	case !hasInterpreter || len(interpreter) == 0:
-		flaw, interpreter = NoInterpreter, []string{"/bin/bash"} // in which people try their scripts
+		flaw, interpreter = NoInterpreter, []string{"/bin/bash"} // People usually try their scripts in bash.
 	case strings.HasSuffix(line, "\r"):
 		flaw = WindowsLines
-	case !installed(interpreter):
+	case !isInterpreterInstalled(interpreter):
 		return NotInstalled, argv
 	}
 	if info.Mode()&0o111 == 0 {
@@ -106,8 +109,8 @@ func repairScript(argv []string) (Flaw, []string) {
 	return flaw, append(interpreter, argv...)
 }
 
-// installed reports whether the interpreter of a #! line, which env may have to find, is on this machine.
-func installed(interpreter []string) bool {
+// isInterpreterInstalled reports whether the interpreter of a #! line is on this machine. For "env NAME", it looks for NAME.
+func isInterpreterInstalled(interpreter []string) bool {
 	if len(interpreter) == 2 && path.Base(interpreter[0]) == "env" {
 		interpreter = interpreter[1:]
 	}
@@ -115,8 +118,8 @@ func installed(interpreter []string) bool {
 	return err == nil
 }
 
-// firstLine returns the first line of a file without its "\n", and whether the file is a text that can be read.
-func firstLine(name string) (line string, text bool) {
+// readFirstLine returns the first line of a file without its "\n", and whether the file is readable and holds text.
+func readFirstLine(name string) (line string, text bool) {
 	f, err := textfile.Open(name)
 	if err != nil {
 		return "", false
@@ -127,32 +130,33 @@ func firstLine(name string) (line string, text bool) {
 	return line, err == nil && !bytes.Contains(head, []byte{0})
 }
 
-// forShells matches an argument that only a shell understands: an operator, a redirection, a variable, or a command
-// whose output should stand there.
-var forShells = regexp.MustCompile("^([0-9&]?[<>]{1,3}(&[0-9-]|[/$]\\S*)?|&&?|\\|[|&]?|;;?|\\S+;|\\S*(&&|\\|\\|)\\S*|" +
+// shellSyntaxPattern matches an argument that only a shell understands: an operator, a redirection, a variable, or a command
+// substitution.
+var shellSyntaxPattern = regexp.MustCompile("^([0-9&]?[<>]{1,3}(&[0-9-]|[/$]\\S*)?|&&?|\\|[|&]?|;;?|\\S+;|\\S*(&&|\\|\\|)\\S*|" +
 	"\\$\\{?[A-Z_][A-Z0-9_]*\\}?|`[^`]*|(?s:.*)\\$\\([a-z/](?s:.*))$")
 
 var (
-	operator    = regexp.MustCompile("[|&;<>$`]+")
-	shellOption = regexp.MustCompile(`^-\w*c$`)             // the next argument is for a shell
-	passOn      = regexp.MustCompile(`^(\S*/)?(ssh|find)$`) // programs that understand such arguments
+	operatorPattern    = regexp.MustCompile("[|&;<>$`]+")
+	shellOptionPattern = regexp.MustCompile(`^-\w*c$`)             // the next argument is for a shell
+	shellAwarePattern  = regexp.MustCompile(`^(\S*/)?(ssh|find)$`) // programs that take shell syntax as arguments
 )
 
-// shellWord returns the first such argument; "" if there is none.
-func shellWord(argv []string) string {
+// findShellSyntax returns the first argument that only a shell would understand, or "" if there is none.
+func findShellSyntax(argv []string) string {
 	for i, arg := range argv {
-		if forShells.MatchString(arg) && (i == 0 || !shellOption.MatchString(argv[i-1])) && !passOn.MatchString(argv[0]) {
+		if shellSyntaxPattern.MatchString(arg) && (i == 0 || !shellOptionPattern.MatchString(argv[i-1])) && !shellAwarePattern.MatchString(argv[0]) {
 			return arg
 		}
 	}
 	return ""
 }
 
-// plain matches an argument that a shell leaves as it is. The last two characters end a command within an argument.
-var plain = regexp.MustCompile("^[A-Za-z0-9_@%+=:,./\\[\\]{}-]+[)`]?$")
+// plainArgPattern matches an argument that needs no quotes. It may end with ) or `, which close a command substitution.
+var plainArgPattern = regexp.MustCompile("^[A-Za-z0-9_@%+=:,./\\[\\]{}-]+[)`]?$")
 
-func quote(arg string) string {
-	if plain.MatchString(arg) || forShells.MatchString(arg) {
+// quoteForShell quotes arg for a shell, unless arg needs no quotes or is meant as shell syntax.
+func quoteForShell(arg string) string {
+	if plainArgPattern.MatchString(arg) || shellSyntaxPattern.MatchString(arg) {
 		return arg
 	}
 	return "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"

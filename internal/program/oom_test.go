@@ -12,7 +12,7 @@ func TestUnprotect(t *testing.T) {
 		if err := os.WriteFile(file, []byte(before), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		unprotect(file)
+		resetOOMScore(file)
 		if got, err := os.ReadFile(file); err != nil || string(got) != after {
 			t.Errorf("%q became %q, %v; want %q", before, got, err, after)
 		}

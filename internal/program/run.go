@@ -56,7 +56,7 @@ type Process struct {
 	Ended <-chan struct{} // closed when the program has ended
 	Err   error           // nil for exit status 0, else an *exec.ExitError; valid once Ended is closed
 
-	stdout, stderr capped
+	stdout, stderr cappedBuffer
 }
 
 // Start starts argv with the environment env. A child that the program leaves behind may keep the output open for
@@ -74,10 +74,10 @@ func Start(argv, env []string, outputDelay time.Duration) (*Process, error) {
 		return nil, fmt.Errorf("%w: %w", ErrNotStarted, err)
 	}
 	p.PID = cmd.Process.Pid
-	unprotect(fmt.Sprintf("/proc/%d/oom_score_adj", p.PID))
+	resetOOMScore(fmt.Sprintf("/proc/%d/oom_score_adj", p.PID))
 	go func() { // until the program has ended
 		defer close(ended)
-		if err := cmd.Wait(); !errors.Is(err, exec.ErrWaitDelay) { // with that it has succeeded
+		if err := cmd.Wait(); !errors.Is(err, exec.ErrWaitDelay) { // ErrWaitDelay means that the program itself has succeeded.
 			p.Err = err
 		}
 	}()
@@ -97,8 +97,8 @@ func (p *Process) Running() bool {
 // killSignal is a variable for the test, which cannot create a process that survives SIGKILL.
 var killSignal = syscall.SIGKILL
 
-// Stop sends SIGTERM to the process group and, after [Grace], SIGKILL. It returns the error of the program when
-// that has ended, or another one after another [Grace].
+// Stop sends SIGTERM to the process group and, after [Grace], SIGKILL. It returns the program's error once the program has
+// ended. If the program still runs [Grace] after SIGKILL, Stop returns an error that says so.
 func (p *Process) Stop() error {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, killSignal} {
 		p.Signal(sig)
@@ -119,15 +119,14 @@ func (p *Process) Signal(sig syscall.Signal) { _ = syscall.Kill(-p.PID, sig) } /
 // Output returns what the program has printed.
 func (p *Process) Output() Output { return Output{p.stdout.String(), p.stderr.String()} }
 
-// capped is a writer that keeps the first maxOutput bytes and discards the rest, so that the program does
-// not block.
-type capped struct {
+// cappedBuffer is a writer that keeps the first maxOutput bytes and discards the rest, so that the program does not block.
+type cappedBuffer struct {
 	mu  sync.Mutex // after WaitDelay os/exec no longer waits for the copying goroutine
 	buf []byte
 }
 
 // Write stores b as far as there is room. It never fails.
-func (c *capped) Write(b []byte) (int, error) {
+func (c *cappedBuffer) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.buf = append(c.buf, b[:min(len(b), maxOutput-len(c.buf))]...)
@@ -135,7 +134,7 @@ func (c *capped) Write(b []byte) (int, error) {
 }
 
 // String returns the stored bytes.
-func (c *capped) String() string {
+func (c *cappedBuffer) String() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return string(c.buf)
