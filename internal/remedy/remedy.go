@@ -1,4 +1,4 @@
-// Package remedy has errors that say what to do.
+// Package remedy attaches to an error what the operator should do about it, and separates the two again for display.
 package remedy
 
 import (
@@ -7,24 +7,24 @@ import (
 	"strings"
 )
 
-// remedied is an error with what to do about it.
-type remedied struct {
+// errorWithRemedy is an error together with what to do about it.
+type errorWithRemedy struct {
 	error
 	remedy string
 }
 
-func (e *remedied) Error() string { return e.error.Error() + "; " + e.remedy }
+func (e *errorWithRemedy) Error() string { return e.error.Error() + "; " + e.remedy }
 
-func (e *remedied) Unwrap() error { return e.error }
+func (e *errorWithRemedy) Unwrap() error { return e.error }
 
-// Add returns err with what to do about it, which the text of the result gives after a semicolon.
+// Add wraps err with a remedy, which is formatted as by fmt.Sprintf. The text of the result is "error; remedy".
 func Add(err error, remedy string, args ...any) error {
-	return &remedied{err, fmt.Sprintf(remedy, args...)}
+	return &errorWithRemedy{err, fmt.Sprintf(remedy, args...)}
 }
 
-// Split returns the text of err without its remedy, and the remedy; "" if it has none.
+// Split returns the text of err without its remedy, and the remedy. The remedy is "" if err has none.
 func Split(err error) (fact, remedy string) {
-	e, ok := errors.AsType[*remedied](err)
+	e, ok := errors.AsType[*errorWithRemedy](err)
 	if !ok {
 		return err.Error(), ""
 	}
