@@ -8,25 +8,25 @@ import (
 	"unicode/utf16"
 )
 
-// marks has what editors add or write differently: the line ends of Windows and of old Macs, and byte-order marks, which
-// also stand in the middle of joined files.
-var marks = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "")
+// normalizer replaces the line ends of Windows and of old Macs, and removes byte-order marks. A mark can also stand in the
+// middle of a file that was joined from several files.
+var normalizer = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "")
 
 // Decode returns the text of a file in UTF-8, without byte-order marks and with lines that end with \n. The file may be
 // in UTF-16. Bytes in another encoding, such as Latin-1, stay as they are.
 func Decode(data []byte) string {
 	text := string(data)
-	if order := utf16Order(text); order != nil {
+	if order := detectUTF16Order(text); order != nil {
 		units := make([]uint16, len(data)/2)
 		_, _ = binary.Decode(data, order, units) // cannot fail: units has the right size
 		text = string(utf16.Decode(units))
 	}
-	return marks.Replace(text)
+	return normalizer.Replace(text)
 }
 
-// utf16Order returns the byte order of a text in UTF-16, or nil if it is in another encoding. Without a byte-order mark,
-// a zero byte shows it: the files that buoy reads begin with an ASCII character.
-func utf16Order(text string) binary.ByteOrder {
+// detectUTF16Order returns the byte order of a text in UTF-16, or nil if the text is in another encoding. Without a
+// byte-order mark, the position of a zero byte shows the order: the files that buoy reads begin with an ASCII character.
+func detectUTF16Order(text string) binary.ByteOrder {
 	switch {
 	case len(text) < 2 || len(text)%2 != 0:
 		return nil
@@ -38,7 +38,8 @@ func utf16Order(text string) binary.ByteOrder {
 	return nil
 }
 
-// Lookalike describes the first character of text that people do not see, or take for another one; "" if there is none.
+// Lookalike describes the first character of text that is invisible or easily mistaken for another character. It returns ""
+// if there is no such character.
 func Lookalike(text string) string {
 	for _, r := range text {
 		name := ""

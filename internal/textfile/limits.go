@@ -1,6 +1,6 @@
 package textfile
 
-// The most bytes that buoy reads of each kind of file. docs/configuration.md has the same table for operators.
+// These are the size limits, in bytes, for each kind of file. docs/configuration.md has the same table for operators.
 const (
 	MaxSecret      = 16 << 10 // a token, a code, the cluster secret, URLs for alerts, a key or certificate of the members
 	MaxConfig      = 64 << 10 // buoy.yaml and digitalocean.yaml

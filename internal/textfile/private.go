@@ -18,10 +18,10 @@ type Private struct {
 	Path     string
 	Create   string // what to do if the file is missing or empty
 	Public   bool   // others may read it
-	AnyOwner bool
+	AnyOwner bool   // any user may own it
 }
 
-// Error is a private file that cannot be used. It contains nothing of the content.
+// Error says why a private file cannot be used. It never quotes the file's content.
 type Error struct {
 	File    string // Name and Path of the Private
 	Problem string // what was found, and what is allowed
@@ -39,12 +39,12 @@ func (p Private) Errorf(cause error, problem string, args ...any) error {
 
 // Read returns the text of the file, which is not empty. Each error wraps an *Error.
 func (p Private) Read() (string, error) {
-	f, info, err := openAny(p.Path)
+	f, info, err := openAnyKind(p.Path)
 	if err != nil {
-		return "", p.openError(err)
+		return "", p.explainOpenError(err)
 	}
 	defer f.Close()
-	if err := p.check(info); err != nil {
+	if err := p.checkTypeAndPermissions(info); err != nil {
 		return "", err
 	}
 	data, err := ReadAll(f, p.Path, MaxSecret)
@@ -58,8 +58,8 @@ func (p Private) Read() (string, error) {
 	return text, nil
 }
 
-// openError explains why the file cannot be opened.
-func (p Private) openError(err error) error {
+// explainOpenError returns why the file cannot be opened, with a remedy.
+func (p Private) explainOpenError(err error) error {
 	_, statErr := os.Stat(p.Path)
 	target, linkErr := os.Readlink(p.Path)
 	switch {
@@ -75,8 +75,8 @@ func (p Private) openError(err error) error {
 	return p.Errorf(err, "%v", errors.Unwrap(err)) // without the path
 }
 
-// check returns an error if the type, mode or owner of the file is wrong.
-func (p Private) check(info fs.FileInfo) error {
+// checkTypeAndPermissions returns an error if the type, mode or owner of the file is wrong.
+func (p Private) checkTypeAndPermissions(info fs.FileInfo) error {
 	mode := info.Mode().Perm()
 	others := mode & 0o077
 	if dir := os.Getenv("CREDENTIALS_DIRECTORY"); dir != "" && filepath.Dir(p.Path) == filepath.Clean(dir) {

@@ -14,15 +14,15 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// readTimeout is how long a named pipe or a device may take until it ends.
+// readTimeout limits how long reading a named pipe or a device may take.
 const readTimeout = 2 * time.Second
 
 // Open opens a regular file for reading, and refuses anything else without waiting. Each error is an [*fs.PathError].
 func Open(path string) (*os.File, error) {
-	f, info, err := openAny(path)
+	f, info, err := openAnyKind(path)
 	if err == nil && !info.Mode().IsRegular() {
 		f.Close()
-		return nil, refuseKind(path, info)
+		return nil, newWrongKindError(path, info)
 	}
 	return f, err
 }
@@ -34,31 +34,31 @@ func Read(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	_ = f.SetReadDeadline(time.Now().Add(readTimeout)) // Only files of the kernel, such as /proc/kmsg, wait and have one.
+	_ = f.SetReadDeadline(time.Now().Add(readTimeout)) // Only kernel files such as /proc/kmsg can block, and they support a deadline.
 	return ReadAll(f, path, limit)
 }
 
 // ReadArgument is like Read for a file that the operator has named on the command line, which may also be a pipe or a
 // device. Standard input and the pipe of `<(make-config)` may take any time, because a person may be typing.
 func ReadArgument(path string, limit int64) ([]byte, error) {
-	f, info, err := openAny(path)
+	f, info, err := openAnyKind(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	if info.IsDir() {
-		return nil, refuseKind(path, info)
+		return nil, newWrongKindError(path, info)
 	}
 	if !isInteractive(f, info) {
-		_ = f.SetReadDeadline(time.Now().Add(readTimeout)) // A file that has no deadline does not wait either.
+		_ = f.SetReadDeadline(time.Now().Add(readTimeout)) // A file that supports no deadline does not block either.
 		if info.Mode()&fs.ModeNamedPipe != 0 && !awaitWriter(f) {
-			return nil, refuseEndless(path)
+			return nil, newTimeoutError(path)
 		}
 	}
 	return ReadAll(f, path, limit)
 }
 
-// ReadAll returns what r has, if that is at most limit bytes. Errors call it name.
+// ReadAll reads r to its end, and returns an error if r has more than limit bytes. name is the file's name in errors.
 func ReadAll(r io.Reader, name string, limit int64) ([]byte, error) {
 	var data bytes.Buffer
 	if f, ok := r.(*os.File); ok {
@@ -71,7 +71,7 @@ func ReadAll(r io.Reader, name string, limit int64) ([]byte, error) {
 	n, err := data.ReadFrom(io.LimitReader(r, limit+1))
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, refuseEndless(name)
+		return nil, newTimeoutError(name)
 	case err != nil:
 		return nil, err
 	case n > limit:
@@ -80,12 +80,12 @@ func ReadAll(r io.Reader, name string, limit int64) ([]byte, error) {
 	return data.Bytes(), nil
 }
 
-// openAny opens a file of any kind. Without O_NONBLOCK, that would wait until a named pipe has a writer.
-func openAny(path string) (*os.File, fs.FileInfo, error) {
+// openAnyKind opens a file of any kind. It uses O_NONBLOCK, because opening a named pipe would otherwise wait for a writer.
+func openAnyKind(path string) (*os.File, fs.FileInfo, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOCTTY, 0)
 	if errors.Is(err, unix.ENXIO) { // The kernel's words for a socket, "no such device or address", would mislead.
 		if info, statErr := os.Stat(path); statErr == nil {
-			err = refuseKind(path, info)
+			err = newWrongKindError(path, info)
 		}
 	}
 	if err != nil {
@@ -108,8 +108,8 @@ func isInteractive(f *os.File, info fs.FileInfo) bool {
 	return unix.Statfs(f.Name(), &system) == nil && system.Type == unix.PIPEFS_MAGIC
 }
 
-// awaitWriter waits until a named pipe has something to read, or its writer has gone, and reports whether that was before
-// its deadline. A read before the writer has come would find the pipe empty.
+// awaitWriter waits until a named pipe has something to read, or its writer has gone. It returns false if the pipe's
+// deadline passes first. A read before the writer has come would find the pipe empty.
 func awaitWriter(f *os.File) bool {
 	raw, err := f.SyscallConn()
 	return err == nil && raw.Read(func(fd uintptr) bool {
@@ -120,27 +120,27 @@ func awaitWriter(f *os.File) bool {
 
 // RefuseSize returns the error for a file that has more than limit bytes.
 func RefuseSize(path string, limit int64) error {
-	return refuse(path, fmt.Errorf("is larger than %s, the limit for such a file", FormatSize(limit)))
+	return newReadError(path, fmt.Errorf("is larger than %s, the limit for such a file", FormatSize(limit)))
 }
 
-func refuseEndless(path string) error {
-	return refuse(path, fmt.Errorf("is a pipe or a device that has not ended within %v; allowed: a regular file, or a pipe that a program fills", readTimeout))
+func newTimeoutError(path string) error {
+	return newReadError(path, fmt.Errorf("is a pipe or a device that has not ended within %v; allowed: a regular file, or a pipe that a program fills", readTimeout))
 }
 
-func refuseKind(path string, info fs.FileInfo) error {
+func newWrongKindError(path string, info fs.FileInfo) error {
 	kind := "a device"
 	switch mode := info.Mode(); {
 	case mode.IsDir():
-		return refuse(path, remedy.Add(errors.New("is a directory"), "name the file in it"))
+		return newReadError(path, remedy.Add(errors.New("is a directory"), "name the file in it"))
 	case mode&fs.ModeNamedPipe != 0:
 		kind = "a pipe"
 	case mode&fs.ModeSocket != 0:
 		kind = "a socket"
 	}
-	return refuse(path, fmt.Errorf("is %s; allowed: a regular file", kind))
+	return newReadError(path, fmt.Errorf("is %s; allowed: a regular file", kind))
 }
 
-func refuse(path string, problem error) error {
+func newReadError(path string, problem error) error {
 	return &fs.PathError{Op: "read", Path: path, Err: problem}
 }
 
@@ -153,7 +153,7 @@ func WithoutPath(err error) error {
 	return err
 }
 
-// FormatSize returns a limit in the largest unit that fits: 64 KiB.
+// FormatSize formats a size in the largest unit that divides it evenly, such as "64 KiB".
 func FormatSize(size int64) string {
 	unit := "bytes"
 	for _, larger := range []string{"KiB", "MiB", "GiB"} {
