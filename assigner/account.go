@@ -9,21 +9,21 @@ import (
 type Place struct {
 	Instance string     // its ID in the cloud, as in Holding.Instance
 	Name     string     // its hostname
-	Region   string     // where its addresses can be, as in Address.Region
-	Private  netip.Addr // in its first private network; the zero Addr if it is in none
+	Region   string     // the region that its addresses must be in, as in Address.Region
+	Private  netip.Addr // its address in its first private network; the zero Addr if it is in no such network
 	Public   netip.Addr // its own public IPv4 address; the zero Addr if it has none
 }
 
 // Describer is a provider whose cloud tells a machine where it is.
 type Describer interface {
-	// Describe asks the metadata service only, and needs no token.
+	// Describe returns where this machine is. It queries only the metadata service, and needs no token.
 	Describe(ctx context.Context) (Place, error)
 }
 
 // Address is a floating IP of the token's account.
 type Address struct {
 	IP      netip.Addr // the first address, if the cloud gives a network
-	Holder  string     // the ID of the machine that has it; "": none
+	Holder  string     // the ID of the machine that has the address; empty if it is unassigned
 	Region  string     // a region's slug (DigitalOcean), or a network zone (Hetzner Cloud)
 	Here    bool       // this machine can hold it: the address is in the same region
 	Blocked bool       // the cloud has blocked it because of abuse
@@ -31,7 +31,7 @@ type Address struct {
 
 // Lister is a provider whose cloud lists the floating IPs of an account.
 type Lister interface {
-	// Addresses returns all floating IPs of the token's account, sorted. It makes no change. Its error says so if the
-	// token cannot see who holds an address, since every address would look free.
+	// Addresses returns all floating IPs of the token's account, sorted. It makes no change. It returns an error if the
+	// token cannot see who holds an address, because every address would then look free.
 	Addresses(ctx context.Context) ([]Address, error)
 }

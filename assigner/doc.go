@@ -1,17 +1,17 @@
 // Package assigner moves a floating IP to an instance and verifies that it has arrived.
 //
-// A [Provider] wraps one technology: which instance this node is, which one holds the address, a claim, and whether
-// that claim is still in progress. The [Claimer] runs the procedure that is the same for all providers:
+// A [Provider] wraps one technology. It tells which instance this node is and which instance holds the address, makes a
+// claim, and tells whether the claim is still in progress. The [Claimer] runs the procedure that all providers share:
 //
-//	check     if the address is here and not locked, there is nothing to do
+//	verify    read the holder: if the address is here and not locked, there is nothing to do
 //	prepare   wait until a claim is allowed, before any right to write is taken
 //	claim     take the right to write (Fence) and make one request, without a retry
 //	follow    wait until the cloud has completed the action
-//	verify    check the holder again, for 30 s while the cloud still names a former holder; anything but "here and not
+//	verify    read the holder again, for 30 s while the cloud still names a former holder; anything but "here and not
 //	          locked" is then an error
 //
 // Only the holder of the address counts, never the status of an action or the answer to the claim: clouds lose answers,
-// use undocumented statuses, and have no compare-and-set. So after a claim without an answer the holder is checked
+// use undocumented statuses, and have no compare-and-set. So after a claim without an answer the holder is verified
 // before the next request. An address is never unassigned: it would be unreachable for a moment, and a late unassign
 // would undo the next holder's claim.
 //

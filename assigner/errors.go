@@ -43,7 +43,7 @@ func (c Class) String() string {
 type Error struct {
 	Class      Class
 	Op         string        // what was attempted; may be empty
-	RetryAfter time.Duration // as the cloud requests; 0: no request
+	RetryAfter time.Duration // how long the cloud wants buoy to wait; 0 if it did not say
 	Err        error         // never nil
 }
 
@@ -63,7 +63,7 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// ClassOf returns the class of err, [Shared] if it has none; 0 for nil.
+// ClassOf returns the class of err. It returns [Shared] for an error without a class, and 0 for nil.
 func ClassOf(err error) Class {
 	if err == nil {
 		return 0
@@ -83,9 +83,9 @@ var ErrNoAddress = errors.New("it was deleted, or belongs to another account tha
 // ErrPartial is part of a self-test's error if only some of the addresses have failed.
 var ErrPartial = errors.New("the others could be claimed")
 
-// classify returns err as an *Error with op. Its class is NoRight if the context has ended, whatever the provider has
-// returned.
-func classify(ctx context.Context, op string, err error) *Error {
+// classifyError returns err as an *Error of the operation op. The class is NoRight if the context has ended, whatever the
+// provider has returned.
+func classifyError(ctx context.Context, op string, err error) *Error {
 	if cause := context.Cause(ctx); cause != nil {
 		if !errors.Is(err, cause) {
 			err = fmt.Errorf("%w (%w)", cause, err)

@@ -12,11 +12,11 @@ const settleTime = 30 * time.Second
 // Move is the last claim of an address that the cloud has accepted.
 type Move struct {
 	To       string    // the instance that gets the address
-	From     []string  // the instances that may still be named as its holder; "" stands for none
-	Accepted time.Time // or, if that is later, when the action was last known to be in progress
+	From     []string  // the instances that the cloud may still name as the holder; "" stands for an unassigned address
+	Accepted time.Time // when the cloud accepted the claim or, if later, when its action was last known to be in progress
 }
 
-// Next returns the move that follows m.
+// Next returns the move that follows m. If m is recent, the cloud may still name the holders of m, so they are added to From.
 func (m Move) Next(from, to string, accepted time.Time) Move {
 	next := Move{To: to, From: []string{from}, Accepted: accepted}
 	if accepted.Sub(m.Accepted) >= settleTime {
@@ -32,10 +32,10 @@ func (m Move) Next(from, to string, accepted time.Time) Move {
 
 // Outdated reports whether the cloud may name instance as the holder although the address has left it.
 func (m Move) Outdated(instance string) bool {
-	return m.isFormer(instance) && time.Since(m.Accepted) < settleTime
+	return m.isFormerHolder(instance) && time.Since(m.Accepted) < settleTime
 }
 
-// isFormer reports whether instance is a former holder.
-func (m Move) isFormer(instance string) bool {
+// isFormerHolder reports whether instance is a former holder.
+func (m Move) isFormerHolder(instance string) bool {
 	return instance != m.To && slices.Contains(m.From, instance)
 }

@@ -11,7 +11,7 @@ func cloudMutants() []Variant {
 				"which leads next. The address stays on lb1.",
 			Edits: []Edit{
 				{At: "elsewhere", New: never},
-				{At: "drift", Before: "a.confirm()\nreturn true, nil"},
+				{At: "drift", Before: "a.recordConfirmation()\nreturn true, nil"},
 			},
 		},
 		{
