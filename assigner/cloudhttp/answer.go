@@ -31,10 +31,10 @@ type APIError struct {
 	Code    string // "" if the answer has none
 	Message string // the API's text
 	Request string // the request's ID, for the cloud's support
-	Scope   string // which the token lacks; "" if that is not the cause, or not known
-	Reason  error  // why, in our words, perhaps with a remedy; may be nil
+	Scope   string // the scope that the token lacks; empty if that is not the cause, or not known
+	Reason  error  // the cause in buoy's words, perhaps with a remedy; may be nil
 
-	newToken string // what to do if the token is the reason
+	tokenRemedy string // the remedy if the token is the cause
 }
 
 // Error returns all fields in one line.
@@ -58,15 +58,21 @@ func (e *APIError) Error() string {
 // Unwrap returns the reason.
 func (e *APIError) Unwrap() error { return e.Reason }
 
-// Lacks says what the token lacks.
+// Lacks sets the reason to "the token lacks" and what, with the remedy of replacing the token.
 func (e *APIError) Lacks(what string) {
-	e.Reason = remedy.Add(errors.New("the token lacks "+what), "%s", e.newToken)
+	e.Reason = remedy.Add(errors.New("the token lacks "+what), "%s", e.tokenRemedy)
 }
 
 // Refused returns the error for an answer whose status is not 2xx. Its class depends on the status alone: the texts
 // are not documented. subject is what the request was about.
 func Refused(r *http.Response, subject, code, message, request string) (*assigner.Error, *APIError) {
-	e := &APIError{Status: r.StatusCode, Code: oneline.Of(code), Message: oneline.Of(message), Request: oneline.Of(request), newToken: r.Header.Get(newTokenHeader)}
+	e := &APIError{
+		Status:      r.StatusCode,
+		Code:        oneline.Of(code),
+		Message:     oneline.Of(message),
+		Request:     oneline.Of(request),
+		tokenRemedy: r.Header.Get(newTokenHeader),
+	}
 	out := &assigner.Error{Class: assigner.Own, Err: e}
 	switch s := e.Status; {
 	case s/100 == 3:
@@ -75,7 +81,7 @@ func Refused(r *http.Response, subject, code, message, request string) (*assigne
 	case s == http.StatusProxyAuthRequired:
 		e.Reason = errors.New("the proxy in HTTPS_PROXY or HTTP_PROXY asks for a password")
 	case s == http.StatusUnauthorized:
-		e.Reason = remedy.Add(errors.New("the token is wrong, expired or revoked"), "%s", e.newToken)
+		e.Reason = remedy.Add(errors.New("the token is wrong, expired or revoked"), "%s", e.tokenRemedy)
 	case s == http.StatusForbidden:
 		e.Lacks("a right")
 	case s == http.StatusNotFound:
@@ -88,7 +94,8 @@ func Refused(r *http.Response, subject, code, message, request string) (*assigne
 	return out, e
 }
 
-// Unanswered returns the error for a request without an answer: an own fault if it got no connection.
+// Unanswered returns the error for a request without an answer. The class is Own if the request got no connection, and
+// otherwise Shared.
 func Unanswered(err error) error {
 	if connect, ok := errors.AsType[*ConnectError](err); ok {
 		return &assigner.Error{Class: assigner.Own, Err: connect}

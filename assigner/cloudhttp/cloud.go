@@ -27,20 +27,20 @@ const claimTimeout = 4 * time.Second
 // Options configure the provider of a cloud. TokenFile or Token, Node and Version are required.
 type Options struct {
 	TokenFile   string // read again when it changes
-	Token       string // instead of TokenFile, if there is no file to watch
-	Instance    int64  // this machine's ID in the cloud; 0: ask the metadata service
-	APIURL      string // "": the cloud's own; a path prefix is kept
-	MetadataURL string // "": the cloud's own
+	Token       string // replaces TokenFile if there is no file to watch
+	Instance    int64  // this machine's ID in the cloud; if 0, the metadata service is queried
+	APIURL      string // empty for the cloud's own API; a path prefix is kept
+	MetadataURL string // empty for the cloud's own metadata service
 	Node        string // for the User-Agent: "buoy/VERSION (node=lb1; epoch=12)"
 	Version     string
-	Logger      hclog.Logger // nil: silent
-	Dial        Dial         // for tests: replaces TCP, for both services
+	Logger      hclog.Logger // if nil, nothing is logged
+	Dial        Dial         // lets tests replace TCP, for the API and the metadata service
 }
 
 // Cloud is the common part of the providers, which embed it. It is safe for concurrent use.
 type Cloud struct {
 	Kind clouds.Cloud
-	// Identify asks the metadata service for this machine's ID. The provider sets it after New.
+	// Identify reads this machine's ID from the metadata service. The provider sets it after New.
 	Identify func(ctx context.Context) (int64, error)
 
 	Log       hclog.Logger
@@ -51,11 +51,11 @@ type Cloud struct {
 	Metadata  *Metadata
 	Reads     *rate.Limiter
 
-	self   atomic.Int64 // this machine's ID; 0: not known yet
-	claims sync.Map     // netip.Addr to Claim
+	self   atomic.Int64 // this machine's ID; 0 until it is known
+	claims sync.Map     // the last Claim of each netip.Addr
 }
 
-// Claim is the last claim of an address of which a byte was written.
+// Claim records the last claim of an address. A claim counts as soon as one byte of its request was written.
 type Claim struct {
 	Instance string
 	At       time.Time
@@ -81,15 +81,15 @@ func New(o Options, k clouds.Cloud) (*Cloud, error) {
 	t := newTransport(o, token, reads)
 	t.rights = k.Rights
 	c := &Cloud{
-		Kind: k, Log: o.Logger, API: api, Client: &http.Client{Transport: t, CheckRedirect: noRedirect}, Transport: t,
+		Kind: k, Log: o.Logger, API: api, Client: &http.Client{Transport: t, CheckRedirect: refuseRedirect}, Transport: t,
 		Token: token, Metadata: newMetadata(meta, o.Dial), Reads: reads,
 	}
 	c.self.Store(o.Instance)
 	return c, nil
 }
 
-// noRedirect makes a client return a redirect as the answer: 307 and 308 would send a POST again.
-func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+// refuseRedirect makes a client return a redirect as the answer, because following 307 or 308 would send a POST again.
+func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // parseURL parses the URL that is configured for key. The path of the result ends in a slash, as godo requires. The error
 // does not contain a password.
@@ -114,7 +114,7 @@ func (c *Cloud) Close() {
 	c.Metadata.Client.CloseIdleConnections()
 }
 
-// Renewed is that of the token.
+// Renewed reports whether the token was replaced since the last call; see [TokenFile.Renewed].
 func (c *Cloud) Renewed() bool { return c.Token.Renewed() }
 
 // Self returns this machine's ID as text.
@@ -126,7 +126,7 @@ func (c *Cloud) Self(ctx context.Context) (string, error) {
 	return strconv.FormatInt(id, 10), nil
 }
 
-// ID returns this machine's ID. It asks the metadata service if the ID is neither configured nor known.
+// ID returns this machine's ID. It queries the metadata service if the ID is neither configured nor known.
 func (c *Cloud) ID(ctx context.Context) (int64, error) {
 	if id := c.KnownID(); id != 0 {
 		return id, nil
@@ -159,7 +159,7 @@ func (c *Cloud) Write(ctx context.Context, ip netip.Addr, instance string, check
 	ctx, p := withPermit(ctx, check)
 	defer p.stop(nil)
 	action, err := send(ctx, id)
-	written, refusal := p.result()
+	written, refusal := p.writeResult()
 	if written {
 		c.claims.Store(ip, Claim{instance, time.Now()})
 	}
@@ -185,11 +185,11 @@ func (c *Cloud) LastClaim(ip netip.Addr) Claim {
 type Action struct {
 	Running bool
 	Failed  bool
-	Reason  string // why it has failed, if the cloud says so
+	Reason  string // why the action has failed, if the cloud says so
 }
 
-// ActionRunning reports whether an action on ip may still run, as [assigner.Provider.Pending] does. get looks the action
-// up. If it returns nil, its state is not known, and the result is whether holder shows ip as locked.
+// ActionRunning reports whether an action on ip may still run, as [assigner.Provider.Pending] does. get reads the action,
+// and returns nil if the state of the action is not known. The result is then whether holder shows ip as locked.
 func (c *Cloud) ActionRunning(ctx context.Context, ip netip.Addr, action string, get func(ctx context.Context, id int64) (*Action, error), holder func(context.Context, netip.Addr) (assigner.Holding, error)) (bool, error) {
 	id, err := strconv.ParseInt(action, 10, 64)
 	if err != nil {

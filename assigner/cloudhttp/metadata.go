@@ -12,8 +12,8 @@ import (
 const (
 	metadataTimeout = time.Second
 	maxMetadata     = 64 << 10 // bytes
-	// metadataIdle keeps the connection open between the hints, which are a second apart.
-	metadataIdle = 10 * time.Second
+	// metadataIdleTimeout keeps the connection open between the hints, which are a second apart.
+	metadataIdleTimeout = 10 * time.Second
 )
 
 // Metadata is a client of a cloud's metadata service, which describes this machine. It uses no proxy: the answer
@@ -27,9 +27,9 @@ type Metadata struct {
 func newMetadata(base *url.URL, dial Dial) *Metadata {
 	return &Metadata{Base: base, Client: &http.Client{
 		Transport: &http.Transport{
-			DialContext: dial, MaxConnsPerHost: 2, MaxIdleConns: 1, MaxIdleConnsPerHost: 1, IdleConnTimeout: metadataIdle,
+			DialContext: dial, MaxConnsPerHost: 2, MaxIdleConns: 1, MaxIdleConnsPerHost: 1, IdleConnTimeout: metadataIdleTimeout,
 		},
-		CheckRedirect: noRedirect,
+		CheckRedirect: refuseRedirect,
 	}}
 }
 

@@ -18,8 +18,8 @@ import (
 //	                  └─────────▶ over ◀────┘ closed, and never written to again
 //
 // net/http repeats a POST only if no byte of it was written (Transport, shouldRetryRequest), and then on a new
-// connection, which is armed too. After one connection has carried bytes every other one is refused, so a permit
-// is good for one request only.
+// connection, which is armed too. Once a connection has carried bytes, writes to any other connection are refused, so a
+// permit is good for one request only.
 type permit struct {
 	check    func() error
 	stop     context.CancelCauseFunc     // ends the request's context; a refused request is then not repeated
@@ -28,24 +28,24 @@ type permit struct {
 
 	mu      sync.Mutex   // held during check and Write
 	used    *guardedConn // the connection that has carried bytes
-	over    bool
+	expired bool
 	refused error // the first error of check
 }
 
-var errOver = errors.New("the right to write this request is used up")
+var errPermitUsedUp = errors.New("the right to write this request is used up")
 
 // ErrNoPermit is the error of a request that would change something and has no permit. It is not sent.
 var ErrNoPermit = errors.New("a request that changes something needs a permit")
 
-// write runs the check and writes b if it succeeds.
-func (p *permit) write(c *guardedConn, b []byte) (int, error) {
+// writeIfAllowed writes b to c if the permit is still valid for c and check succeeds.
+func (p *permit) writeIfAllowed(c *guardedConn, b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.refused != nil {
 		return 0, p.refused
 	}
-	if p.over || (p.used != nil && p.used != c) {
-		return 0, errOver
+	if p.expired || (p.used != nil && p.used != c) {
+		return 0, errPermitUsedUp
 	}
 	if err := p.check(); err != nil {
 		p.refused = err
@@ -56,27 +56,27 @@ func (p *permit) write(c *guardedConn, b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// end ends the right when the request is answered or has failed. No Write with this permit is running or will
-// succeed after end has returned.
-func (p *permit) end(answered bool) {
+// expire ends the right to write, when the request is answered or has failed. No Write with this permit is running or will
+// succeed after expire has returned.
+func (p *permit) expire(answered bool) {
 	p.answered.Store(answered)
 	if c := p.armed.Load(); c != nil && !answered {
 		_ = c.Close() // ends a blocked Write
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.over = true
+	p.expired = true
 }
 
-// result reports whether bytes of the request were written, and returns the error with which check refused it.
-func (p *permit) result() (written bool, refusal error) {
+// writeResult reports whether bytes of the request were written, and returns the error with which check refused a write.
+func (p *permit) writeResult() (written bool, refusal error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.used != nil, p.refused
 }
 
-// guardedConn is a connection to the API, below TLS. A Write needs the consent of the permit if there is one; there
-// is none during handshakes and reads. The type hides the ReadFrom of *net.TCPConn, which would bypass Write.
+// guardedConn is a connection to the API, below TLS. While it has a permit, each Write must pass the permit's check. It has
+// no permit during handshakes and GET requests. The type hides the ReadFrom of *net.TCPConn, which would bypass Write.
 type guardedConn struct {
 	net.Conn
 	permit atomic.Pointer[permit]
@@ -85,13 +85,13 @@ type guardedConn struct {
 // Write writes b if the permit allows it.
 func (c *guardedConn) Write(b []byte) (int, error) {
 	if p := c.permit.Load(); p != nil {
-		return p.write(c, b)
+		return p.writeIfAllowed(c, b)
 	}
 	return c.Conn.Write(b)
 }
 
-// Close also discards what the kernel has not sent yet if a write has no answer. After a network failure the
-// kernel could otherwise deliver it minutes later, when the right to write has ended.
+// Close closes the connection. If a write has no answer, Close also discards the bytes that the kernel has not sent yet.
+// After a network failure the kernel could otherwise deliver them minutes later, when the right to write has ended.
 func (c *guardedConn) Close() error {
 	if p := c.permit.Load(); p != nil && !p.answered.Load() {
 		if tcp, ok := c.Conn.(*net.TCPConn); ok {
@@ -101,8 +101,8 @@ func (c *guardedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// arm sets the permit of the guardedConn below conn, nil for a read. It closes conn if there is no guardedConn.
-func arm(conn net.Conn, p *permit) {
+// armConn gives p to the guardedConn below conn; p is nil for a read. It closes conn if there is no guardedConn.
+func armConn(conn net.Conn, p *permit) {
 	for inner := conn; ; {
 		if c, ok := inner.(*guardedConn); ok {
 			c.permit.Store(p)
@@ -130,7 +130,8 @@ func withPermit(ctx context.Context, check func() error) (context.Context, *perm
 	return context.WithValue(ctx, permitKey{}, p), p
 }
 
-func permitOf(ctx context.Context) *permit {
+// permitFromContext returns the permit that withPermit has added to ctx, or nil.
+func permitFromContext(ctx context.Context) *permit {
 	p, _ := ctx.Value(permitKey{}).(*permit)
 	return p
 }

@@ -19,22 +19,22 @@ func TestPermitIsForOneConnection(t *testing.T) {
 	var first, second discard
 	p := &permit{check: yes}
 	a, b := &guardedConn{Conn: &first}, &guardedConn{Conn: &second}
-	arm(a, p)
-	arm(b, p)
+	armConn(a, p)
+	armConn(b, p)
 	if n, err := a.Write([]byte("POST")); n != 4 || err != nil {
 		t.Fatal(n, err)
 	}
-	if n, err := b.Write([]byte("POST")); n != 0 || !errors.Is(err, errOver) || second.n != 0 {
+	if n, err := b.Write([]byte("POST")); n != 0 || !errors.Is(err, errPermitUsedUp) || second.n != 0 {
 		t.Errorf("second connection: %d, %v; want refused", n, err)
 	}
 	if _, err := a.Write([]byte(" / HTTP/1.1")); err != nil {
 		t.Errorf("the rest of the request on the first connection: %v", err)
 	}
-	p.end(true)
-	if _, err := a.Write([]byte("more")); !errors.Is(err, errOver) {
+	p.expire(true)
+	if _, err := a.Write([]byte("more")); !errors.Is(err, errPermitUsedUp) {
 		t.Errorf("after the answer: %v; want refused", err)
 	}
-	arm(a, nil)
+	armConn(a, nil)
 	if _, err := a.Write([]byte("GET")); err != nil {
 		t.Errorf("a read on the same connection: %v", err)
 	}
@@ -51,7 +51,7 @@ func (d *discard) Write(b []byte) (int, error) { d.n += len(b); return len(b), n
 func TestUnguardableConnectionIsClosed(t *testing.T) {
 	a, b := net.Pipe()
 	defer b.Close()
-	arm(a, &permit{check: yes})
+	armConn(a, &permit{check: yes})
 	if _, err := a.Write([]byte("POST")); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("write: %v; want a closed connection", err)
 	}
@@ -63,7 +63,7 @@ func TestNothingIsWrittenAfterTheEnd(t *testing.T) {
 	defer theirs.Close()
 	p := &permit{}
 	c := &guardedConn{Conn: ours}
-	arm(c, p)
+	armConn(c, p)
 	writing := make(chan struct{})
 	p.check = func() error { close(writing); return nil }
 	wrote := make(chan error, 1)
@@ -72,9 +72,9 @@ func TestNothingIsWrittenAfterTheEnd(t *testing.T) {
 		wrote <- err
 	}()
 	<-writing
-	p.end(false)
+	p.expire(false)
 	p.check = func() error { t.Error("checked after the end"); return nil }
-	if _, err := c.Write([]byte("POST")); !errors.Is(err, errOver) {
+	if _, err := c.Write([]byte("POST")); !errors.Is(err, errPermitUsedUp) {
 		t.Errorf("write after the end: %v", err)
 	}
 	if err := <-wrote; err == nil {

@@ -33,12 +33,12 @@ func LoadToken(path string) (string, error) {
 // TokenFile is a token that is read again when its file changes. If the new content cannot be used, the last
 // good token remains in use.
 type TokenFile struct {
-	path string // "": the token never changes
+	path string // empty if the token has no file, and so never changes
 	log  hclog.Logger
 
 	mu         sync.Mutex
 	token      string
-	info       fs.FileInfo // of the file when it was last read; nil if there was none
+	info       fs.FileInfo // the file's state when it was last read; nil if the file was missing
 	generation uint64      // counts the tokens, from 1
 
 	reported atomic.Uint64 // how many tokens had been replaced at the last call of Renewed
@@ -57,12 +57,12 @@ func openToken(o Options) (*TokenFile, error) {
 	return &TokenFile{path: o.TokenFile, log: o.Logger, token: token, info: info, generation: 1}, nil
 }
 
-// current returns the token, after it has read a file that has changed.
-func (t *TokenFile) current() string {
+// refreshToken reads the file again if it has changed, and returns the token to use.
+func (t *TokenFile) refreshToken() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	info, _ := os.Stat(t.path) // nil if there is no file
-	if sameFile(t.info, info) {
+	if isUnchanged(t.info, info) {
 		return t.token
 	}
 	t.info = info
@@ -85,15 +85,15 @@ func (t *TokenFile) Generation() uint64 {
 	return t.generation
 }
 
-// Renewed reports whether the file has another token than at the last call, or at first than at the start.
+// Renewed reports whether the token was replaced since the last call of Renewed or, at the first call, since the start.
 func (t *TokenFile) Renewed() bool {
-	t.current()
+	t.refreshToken()
 	replaced := t.Generation() - 1
 	return t.reported.Swap(replaced) != replaced
 }
 
-// sameFile reports whether the file has not changed between a and b.
-func sameFile(a, b fs.FileInfo) bool {
+// isUnchanged reports whether a and b describe the same file in the same state. A nil FileInfo is a missing file.
+func isUnchanged(a, b fs.FileInfo) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil
 	}

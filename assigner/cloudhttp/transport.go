@@ -41,7 +41,7 @@ type Transport struct {
 	*http.Transport
 	options Options
 	token   *TokenFile
-	rights  string // of the token
+	rights  string // the rights that the token needs, for error messages
 	reads   *rate.Limiter
 	quota   atomic.Pointer[quota]
 }
@@ -77,8 +77,8 @@ func newTransport(o Options, token *TokenFile, reads *rate.Limiter) *Transport {
 
 // RoundTrip sends one request. The error is a [*ConnectError] if it got no connection.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if permitOf(req.Context()) != nil {
-		return t.send(req, func() {})
+	if permitFromContext(req.Context()) != nil {
+		return t.sendRequest(req, func() {})
 	}
 	if req.Method != http.MethodGet && req.Method != http.MethodHead {
 		if req.Body != nil {
@@ -90,31 +90,31 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, fmt.Errorf("wait for our own limit of %v reads/s: %w", t.reads.Limit(), err)
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), readTimeout)
-	resp, err := t.send(req.WithContext(ctx), cancel)
+	resp, err := t.sendRequest(req.WithContext(ctx), cancel)
 	if err != nil {
 		cancel()
 	}
 	return resp, err
 }
 
-// send sends a request. It calls done when the body of the answer is closed.
-func (t *Transport) send(req *http.Request, done func()) (*http.Response, error) {
-	p := permitOf(req.Context())
+// sendRequest sends req with the token and the User-Agent. It calls done when the body of the answer is closed.
+func (t *Transport) sendRequest(req *http.Request, done func()) (*http.Response, error) {
+	p := permitFromContext(req.Context())
 	var connected, lookingUp atomic.Bool
 	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
 		DNSStart: func(httptrace.DNSStartInfo) { lookingUp.Store(true) },
 		DNSDone:  func(httptrace.DNSDoneInfo) { lookingUp.Store(false) },
 		GotConn: func(i httptrace.GotConnInfo) {
 			connected.Store(true)
-			arm(i.Conn, p)
+			armConn(i.Conn, p)
 		},
 	})
 	req = req.Clone(ctx)
-	req.Header.Set("Authorization", "Bearer "+t.token.current())
+	req.Header.Set("Authorization", "Bearer "+t.token.refreshToken())
 	req.Header.Set("User-Agent", fmt.Sprintf("buoy/%s (node=%s; epoch=%d)", t.options.Version, t.options.Node, assigner.Epoch(ctx)))
 	resp, err := t.Transport.RoundTrip(req)
 	if p != nil {
-		p.end(err == nil)
+		p.expire(err == nil)
 	}
 	switch {
 	case err != nil && !connected.Load():
@@ -125,16 +125,16 @@ func (t *Transport) send(req *http.Request, done func()) (*http.Response, error)
 	case err != nil:
 		return nil, err
 	}
-	t.noteQuota(resp)
+	t.recordQuota(resp)
 	resp.Header.Set(newTokenHeader, fmt.Sprintf("write a token %s into %s", t.rights, cmp.Or(t.token.path, "token_file")))
-	resp.Body = &body{resp.Body, io.LimitReader(resp.Body, maxBody), done}
+	resp.Body = &drainingBody{resp.Body, io.LimitReader(resp.Body, maxBody), done}
 	return resp, nil
 }
 
 // ConnectError is a request that got no connection because of DNS, routes, a proxy or TLS.
 type ConnectError struct{ err error }
 
-// Error returns the cause, after what to check.
+// Error returns a list of what to check, and the cause.
 func (e *ConnectError) Error() string {
 	return fmt.Sprintf("no connection to the API (check route, DNS, proxy and clock): %v", e.err)
 }
@@ -142,19 +142,19 @@ func (e *ConnectError) Error() string {
 // Unwrap returns the cause.
 func (e *ConnectError) Unwrap() error { return e.err }
 
-// body is the body of an answer. Close reads it to its end, since net/http reuses a connection only then, and
+// drainingBody is the body of an answer. Close reads it to its end, since net/http reuses a connection only then, and
 // the SDKs stop at the end of the JSON.
-type body struct {
+type drainingBody struct {
 	io.ReadCloser
 	limited io.Reader
 	done    func()
 }
 
 // Read reads at most maxBody bytes in all.
-func (b *body) Read(p []byte) (int, error) { return b.limited.Read(p) }
+func (b *drainingBody) Read(p []byte) (int, error) { return b.limited.Read(p) }
 
 // Close reads the rest and closes the body.
-func (b *body) Close() error {
+func (b *drainingBody) Close() error {
 	defer b.done()
 	_, err := io.Copy(io.Discard, b.limited)
 	return errors.Join(err, b.ReadCloser.Close())

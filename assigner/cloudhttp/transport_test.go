@@ -102,7 +102,7 @@ func TestLowQuotaIsWarnedOfOnce(t *testing.T) {
 		t.Error("a quota before the first answer")
 	}
 	for _, left := range []string{"500", "101", "99", "98", "400", "3", "x"} {
-		c.Transport.noteQuota(&http.Response{Header: http.Header{"Ratelimit-Limit": {"500"}, "Ratelimit-Remaining": {left}}})
+		c.Transport.recordQuota(&http.Response{Header: http.Header{"Ratelimit-Limit": {"500"}, "Ratelimit-Remaining": {left}}})
 	}
 	if left, limit, _ := c.Quota(); left != 3 || limit != 500 {
 		t.Errorf("%d of %d left; want 3 of 500", left, limit)
