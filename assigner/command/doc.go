@@ -5,7 +5,7 @@
 // accepted the claim. 75 (EX_TEMPFAIL in sysexits.h) means that no other node would succeed now either, for example
 // because of an API outage or a rate limit. Any other status means that this node cannot claim, and another may. The
 // output is logged after a failure. The optional holder program prints the instance that holds the address, or
-// nothing if there is none. Without it the address is "unverified", and is never checked.
+// nothing if there is none. Without that program the address is "unverified": buoy never learns where it is.
 //
 // A program runs in its own process group. The group gets SIGTERM after the timeout, or when the right to claim has
 // ended, and SIGKILL two seconds later. When the program exits, the rest of its group is killed.

@@ -18,14 +18,14 @@ import (
 // Options configure a Provider. Claim, Instance and Timeout are required.
 type Options struct {
 	Claim    []string      // program and arguments, which may contain {ip} and {instance}
-	Holder   []string      // likewise; empty: the provider cannot find out the holder
+	Holder   []string      // like Claim; if empty, the provider cannot find out the holder
 	Instance string        // this node's name, as Holder prints it
-	Timeout  time.Duration // of a program
-	Logger   hclog.Logger  // nil: silent
+	Timeout  time.Duration // bounds one run of a program
+	Logger   hclog.Logger  // if nil, nothing is logged
 }
 
 // Provider runs the programs. It is safe for concurrent use.
-type Provider struct{ o Options }
+type Provider struct{ options Options }
 
 var (
 	_ assigner.Provider   = (*Provider)(nil)
@@ -39,7 +39,7 @@ func New(o Options) (*Provider, error) {
 		if len(argv) == 0 {
 			continue
 		}
-		if err := trusted(argv[0]); err != nil {
+		if err := checkTrusted(argv[0]); err != nil {
 			return nil, err
 		}
 	}
@@ -51,37 +51,37 @@ func New(o Options) (*Provider, error) {
 func (p *Provider) Local() {}
 
 // Self returns the configured instance.
-func (p *Provider) Self(context.Context) (string, error) { return p.o.Instance, nil }
+func (p *Provider) Self(context.Context) (string, error) { return p.options.Instance, nil }
 
-// Holder runs the holder program. Without one the result is Unknown.
+// Holder runs the holder program. If no holder program is configured, the result is Unknown.
 func (p *Provider) Holder(ctx context.Context, ip netip.Addr) (assigner.Holding, error) {
-	if len(p.o.Holder) == 0 {
+	if len(p.options.Holder) == 0 {
 		return assigner.Holding{Unknown: true}, nil
 	}
-	out, err := p.run(ctx, p.o.Holder, ip, nil)
+	out, err := p.runProgram(ctx, p.options.Holder, ip, nil)
 	if err != nil {
 		return assigner.Holding{}, err
 	}
 	name := strings.TrimSpace(out)
 	if len(strings.Fields(name)) > 1 || len(name) > 256 || oneline.Clean(name) != name {
-		return assigner.Holding{}, fmt.Errorf("%s printed %q: want one instance or nothing", p.o.Holder[0], shorten(name))
+		return assigner.Holding{}, fmt.Errorf("%s printed %q: want one instance or nothing", p.options.Holder[0], shortenOutput(name))
 	}
 	return assigner.Holding{Instance: name}, nil
 }
 
-// claimed is the action of every claim if there is a holder program. An exit status of 0 is no proof: keepalived's
-// assign-ip exits with 0 even if the API has refused.
-const claimed = "claimed"
+// claimedAction is the action that every claim returns if there is a holder program, so that the Claimer waits for the move.
+// An exit status of 0 is no proof: keepalived's assign-ip exits with 0 even if the API has refused.
+const claimedAction = "claimed"
 
 // Claim runs the claim program.
 func (p *Provider) Claim(ctx context.Context, ip netip.Addr, _ string, check func() error) (string, error) {
-	if _, err := p.run(ctx, p.o.Claim, ip, check); err != nil {
+	if _, err := p.runProgram(ctx, p.options.Claim, ip, check); err != nil {
 		return "", err
 	}
-	if len(p.o.Holder) == 0 {
+	if len(p.options.Holder) == 0 {
 		return "", nil
 	}
-	return claimed, nil
+	return claimedAction, nil
 }
 
 // Pending returns false: only the holder program can tell more.
@@ -89,14 +89,14 @@ func (p *Provider) Pending(context.Context, netip.Addr, string) (bool, error) { 
 
 // SelfTest checks that the claim program exists, and runs the holder program.
 func (p *Provider) SelfTest(ctx context.Context, ip netip.Addr) error {
-	if _, err := exec.LookPath(p.o.Claim[0]); err != nil {
-		return assigner.Errorf(assigner.Own, "%s cannot be run: %w", p.o.Claim[0], err)
+	if _, err := exec.LookPath(p.options.Claim[0]); err != nil {
+		return assigner.Errorf(assigner.Own, "%s cannot be run: %w", p.options.Claim[0], err)
 	}
 	_, err := p.Holder(ctx, ip)
 	return err
 }
 
-// shorten returns the beginning of what a program has printed. Escape sequences stay, so that %q shows what is wrong.
-func shorten(output string) string {
+// shortenOutput returns the beginning of what a program has printed. Escape sequences stay, so that %q shows what is wrong.
+func shortenOutput(output string) string {
 	return fmt.Sprintf("%.300s", strings.Join(strings.Fields(output), " "))
 }

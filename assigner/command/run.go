@@ -13,14 +13,14 @@ import (
 	"github.com/buoy-lb/buoy/internal/program"
 )
 
-// tempFail is EX_TEMPFAIL of sysexits.h.
-const tempFail = 75
+// exitTempFail is EX_TEMPFAIL of sysexits.h.
+const exitTempFail = 75
 
-// run runs a program and returns what it wrote to stdout. It calls check, if there is one, right before the start.
-func (p *Provider) run(ctx context.Context, argv []string, ip netip.Addr, check func() error) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, p.o.Timeout, fmt.Errorf("not finished within %v", p.o.Timeout))
+// runProgram runs a program and returns what it wrote to stdout. Unless check is nil, it is called right before the start.
+func (p *Provider) runProgram(ctx context.Context, argv []string, ip netip.Addr, check func() error) (string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, p.options.Timeout, fmt.Errorf("not finished within %v", p.options.Timeout))
 	defer cancel()
-	if err := trusted(argv[0]); err != nil {
+	if err := checkTrusted(argv[0]); err != nil {
 		return "", &assigner.Error{Class: assigner.Own, Op: "start " + argv[0], Err: err}
 	}
 	if check != nil {
@@ -28,7 +28,7 @@ func (p *Provider) run(ctx context.Context, argv []string, ip netip.Addr, check 
 			return "", &assigner.Error{Class: assigner.NoRight, Op: "start " + argv[0], Err: err}
 		}
 	}
-	fill := strings.NewReplacer("{ip}", ip.String(), "{instance}", p.o.Instance)
+	fill := strings.NewReplacer("{ip}", ip.String(), "{instance}", p.options.Instance)
 	command := argv[:1:1]
 	for _, argument := range argv[1:] {
 		command = append(command, fill.Replace(argument))
@@ -40,19 +40,21 @@ func (p *Provider) run(ctx context.Context, argv []string, ip netip.Addr, check 
 	case errors.Is(err, program.ErrNotStarted):
 		return "", assigner.Errorf(assigner.Own, "%s %w", argv[0], err)
 	}
-	p.o.Logger.Warn("program failed", "program", argv[0], "ip", ip, "error", err,
+	p.options.Logger.Warn("program failed", "program", argv[0], "ip", ip, "error", err,
 		"stdout", oneline.Of(out.Stdout), "stderr", oneline.Of(out.Stderr))
-	return "", failure(ctx, argv[0], err, oneline.Of(out.Stderr+"\n"+out.Stdout))
+	return "", classifyFailure(ctx, argv[0], err, oneline.Of(out.Stderr+"\n"+out.Stdout))
 }
 
-// failure returns the error for a program that has failed or was stopped.
-func failure(ctx context.Context, program string, err error, output string) error {
+// classifyFailure returns the error for a program that has failed or was stopped. The class is Shared if the program was
+// stopped or has exited with exitTempFail, and otherwise Own.
+func classifyFailure(ctx context.Context, program string, err error, output string) error {
 	class := assigner.Own
 	var exit *exec.ExitError
 	switch cause := context.Cause(ctx); {
 	case cause != nil:
-		class, err = assigner.Shared, fmt.Errorf("stopped: %w", cause)
-	case errors.As(err, &exit) && exit.ExitCode() == tempFail:
+		class = assigner.Shared
+		err = fmt.Errorf("stopped: %w", cause)
+	case errors.As(err, &exit) && exit.ExitCode() == exitTempFail:
 		class = assigner.Shared
 	}
 	if output != "" {

@@ -16,8 +16,9 @@ func (e *ProgramError) Error() string { return fmt.Sprintf("a command of the pro
 // Unwrap returns the cause.
 func (e *ProgramError) Unwrap() error { return e.Err }
 
-// trusted returns a [*ProgramError] if [program.Check] refuses the program. One that cannot be started is no error here.
-func trusted(path string) error {
+// checkTrusted returns a [*ProgramError] if [program.Check] refuses the program. It returns nil for a program that cannot be
+// started: the attempt to start it reports that.
+func checkTrusted(path string) error {
 	if _, err := exec.LookPath(path); err != nil {
 		return nil
 	}

@@ -27,7 +27,7 @@ func TestOthersMayRunAnything(t *testing.T) {
 	if err := os.Chmod(program, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	if err := trusted(program); (err != nil) != (os.Geteuid() == 0) {
+	if err := checkTrusted(program); (err != nil) != (os.Geteuid() == 0) {
 		t.Errorf("user %d: %v", os.Geteuid(), err)
 	}
 }
