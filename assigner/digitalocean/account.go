@@ -11,7 +11,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
-// maxPages is the number of pages of a list that are read.
+// maxPages is the maximum number of pages that are read of a list.
 const maxPages = 20
 
 // Describe returns what the metadata says of this droplet.
@@ -22,28 +22,30 @@ func (p *Provider) Describe(ctx context.Context) (place assigner.Place, err erro
 	}
 	place = assigner.Place{Instance: strconv.FormatInt(m.Droplet, 10), Name: oneline.Of(m.Hostname), Region: oneline.Of(m.Region)}
 	for _, private := range m.Interfaces.Private {
-		if place.Private, err = netip.ParseAddr(private.IPv4.Address); err == nil {
+		if ip, err := netip.ParseAddr(private.IPv4.Address); err == nil {
+			place.Private = ip
 			break
 		}
 	}
 	for _, public := range m.Interfaces.Public {
-		if place.Public, err = netip.ParseAddr(public.IPv4.Address); err == nil {
+		if ip, err := netip.ParseAddr(public.IPv4.Address); err == nil {
+			place.Public = ip
 			break
 		}
 	}
 	return place, nil
 }
 
-// Addresses lists the account's reserved IPs of both families. It also reads this droplet: that shows its region, and
-// that the token can see who holds an address.
+// Addresses lists the account's reserved IPs of both families. It also reads this droplet, to learn its region and to make
+// sure that the token can see who holds an address.
 func (p *Provider) Addresses(ctx context.Context) ([]assigner.Address, error) {
 	self, err := p.ID(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var all []*reservation
-	for _, f := range []family{reservedIP{p.api}, reservedIPv6{p.api}} {
-		some, err := listAll(ctx, f)
+	for _, f := range []familyAPI{reservedIP{p.api}, reservedIPv6{p.api}} {
+		some, err := listAllAddresses(ctx, f)
 		if err != nil {
 			return nil, err
 		}
@@ -55,7 +57,7 @@ func (p *Provider) Addresses(ctx context.Context) ([]assigner.Address, error) {
 	}
 	out := make([]assigner.Address, 0, len(all))
 	for _, r := range all {
-		a := assigner.Address{IP: r.address(), Region: oneline.Of(r.region), Here: r.region == region}
+		a := assigner.Address{IP: r.parseIP(), Region: oneline.Of(r.region), Here: r.region == region}
 		if !a.IP.IsValid() {
 			return nil, cloudhttp.Invalid("the list of reserved IPs contains %q", oneline.Of(r.ip))
 		}
@@ -68,14 +70,15 @@ func (p *Provider) Addresses(ctx context.Context) ([]assigner.Address, error) {
 	return out, nil
 }
 
-// listAll returns the addresses on all pages.
-func listAll(ctx context.Context, f family) (all []*reservation, err error) {
+// listAllAddresses returns the addresses on all pages.
+func listAllAddresses(ctx context.Context, f familyAPI) (all []*reservation, err error) {
 	for page := 1; page <= maxPages; page++ {
-		some, last, err := f.list(ctx, page)
+		some, last, err := f.listAddresses(ctx, page)
 		if err != nil {
-			return nil, lacking("reserved_ip:read", fault("list of reserved IPs", err))
+			return nil, explainMissingScope("reserved_ip:read", classifyError("list of reserved IPs", err))
 		}
-		if all = append(all, some...); last {
+		all = append(all, some...)
+		if last {
 			return all, nil
 		}
 	}

@@ -71,7 +71,7 @@ func TestAddressesOnSeveralPages(t *testing.T) {
 			}
 			want = append(want, ip)
 			got, err := r.p.Addresses(t.Context())
-			if ips := apply(got, func(a assigner.Address) netip.Addr { return a.IP }); err != nil || !slices.Equal(ips, want) {
+			if ips := mapSlice(got, func(a assigner.Address) netip.Addr { return a.IP }); err != nil || !slices.Equal(ips, want) {
 				t.Errorf("%v, %v; want %d addresses", ips, err, len(want))
 			}
 		})

@@ -18,24 +18,25 @@ import (
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
-// stuckAfter is the age at which an action in progress counts as stuck. A slow action of this node must be waited
-// for: a claim would be refused as this node's fault.
+// stuckAfter is the age at which an action in progress counts as stuck, and is ignored. It is long because a slow action
+// must be waited for: a claim in the meantime would be refused, and the refusal would count as this node's fault.
 const stuckAfter = 5 * time.Minute
 
 // actionErrored is the status of a failed action. godo has no constant for it.
 const actionErrored = "errored"
 
-// Holder reads the address. An answer without a holder is an own fault unless the token can see droplets.
+// Holder reads the address. An answer without a holder is an error of class Own unless the token can see droplets.
 //
-// For an IPv6 address it first reads whether an action pends, so that an action that completes in between is seen with
-// its result. A routine check omits that: the claim that may follow is then refused.
+// For an IPv6 address Holder first reads whether an action is pending, so that an action that completes between the two
+// reads is seen with its result. A routine verification omits the first read: at worst, a claim that follows is refused.
 func (p *Provider) Holder(ctx context.Context, ip netip.Addr) (h assigner.Holding, err error) {
-	if canonical(ip).Is6() && !assigner.IsRoutine(ctx) {
-		if h.Locked, err = p.ipv6Locked(ctx); err != nil {
+	if canonicalIP(ip).Is6() && !assigner.IsRoutine(ctx) {
+		h.Locked, err = p.readIPv6Lock(ctx)
+		if err != nil {
 			return assigner.Holding{}, err
 		}
 	}
-	r, err := p.reservation(ctx, ip)
+	r, err := p.readReservation(ctx, ip)
 	if err != nil {
 		return assigner.Holding{}, err
 	}
@@ -47,42 +48,42 @@ func (p *Provider) Holder(ctx context.Context, ip netip.Addr) (h assigner.Holdin
 	return h, nil
 }
 
-// ipv6Locked reports whether an action pends on any IPv6 address of the account.
-func (p *Provider) ipv6Locked(ctx context.Context) (bool, error) {
+// readIPv6Lock reads the account's actions, and reports whether an action is pending on any IPv6 address.
+func (p *Provider) readIPv6Lock(ctx context.Context) (bool, error) {
 	token := p.Token.Generation()
-	actions, err := reservedIPv6{p.api}.actions(ctx, "")
+	actions, err := reservedIPv6{p.api}.listActions(ctx, "")
 	if err != nil {
-		return false, lacking("actions:read", fault("list of actions", err))
+		return false, explainMissingScope("actions:read", classifyError("list of actions", err))
 	}
 	p.seesActions.Store(token)
-	return slices.ContainsFunc(actions, running), nil
+	return slices.ContainsFunc(actions, isRunning), nil
 }
 
-// running reports whether an action is in progress, and not stuck.
-func running(a godo.Action) bool {
-	return !ended(a) && (a.StartedAt == nil || time.Since(a.StartedAt.Time) < stuckAfter)
+// isRunning reports whether an action is in progress, and not stuck.
+func isRunning(a godo.Action) bool {
+	return !hasEnded(a) && (a.StartedAt == nil || time.Since(a.StartedAt.Time) < stuckAfter)
 }
 
-// ended reports whether an action has ended. All other statuses are not known to mean that: there is also "new".
-func ended(a godo.Action) bool {
+// hasEnded reports whether an action has a status that is known to be final. Any other status, such as "new", is not.
+func hasEnded(a godo.Action) bool {
 	return a.Status == godo.ActionCompleted || a.Status == actionErrored || a.Status == "done"
 }
 
-// reservation reads the address and checks that the answer is about it.
-func (p *Provider) reservation(ctx context.Context, ip netip.Addr) (*reservation, error) {
-	ip = canonical(ip)
+// readReservation reads the reserved IP from the API, and checks that the answer is about that address.
+func (p *Provider) readReservation(ctx context.Context, ip netip.Addr) (*reservation, error) {
+	ip = canonicalIP(ip)
 	token := p.Token.Generation()
-	r, err := p.family(ip).get(ctx, ip.String())
+	r, err := p.selectFamilyAPI(ip).getAddress(ctx, ip.String())
 	switch {
 	case err != nil:
-		err = fault("reserved IP "+ip.String(), err)
+		err = classifyError("reserved IP "+ip.String(), err)
 		if e, ok := errors.AsType[*cloudhttp.APIError](err); ok && e.Status == http.StatusNotFound {
 			e.Reason = fmt.Errorf("%w: %w", e.Reason, assigner.ErrNoAddress)
 		}
 		return nil, err
 	case r == nil:
 		return nil, cloudhttp.Invalid("the answer about reserved IP %s is empty", ip)
-	case r.address() != ip:
+	case r.parseIP() != ip:
 		return nil, cloudhttp.Invalid("reserved IP %s was asked for, the answer is about %q", ip, oneline.Of(r.ip))
 	case r.droplet == nil:
 		return r, nil
@@ -109,11 +110,11 @@ func (p *Provider) checkSeesDroplets(ctx context.Context) error {
 	return nil
 }
 
-// Prepare waits until a repeated claim of ip is far enough from the last one for the same droplet. DigitalOcean has
-// confused a droplet's addresses after quick changes (flipop, pull request 11).
+// Prepare delays a repeated claim of ip until claimInterval has passed since the last claim for the same droplet.
+// DigitalOcean has confused a droplet's addresses after quick changes (flipop, pull request 11).
 func (p *Provider) Prepare(ctx context.Context, ip netip.Addr, instance string, repeated bool) error {
-	last := p.LastClaim(canonical(ip))
-	wait := time.Until(last.At.Add(p.gap))
+	last := p.LastClaim(canonicalIP(ip))
+	wait := time.Until(last.At.Add(p.minClaimInterval))
 	if !repeated || wait <= 0 || last.Instance != instance {
 		return nil
 	}
@@ -122,12 +123,12 @@ func (p *Provider) Prepare(ctx context.Context, ip netip.Addr, instance string, 
 
 // Claim requests the address: POST .../{ip}/actions. It returns the ID of DigitalOcean's action.
 func (p *Provider) Claim(ctx context.Context, ip netip.Addr, instance string, check func() error) (string, error) {
-	ip = canonical(ip)
+	ip = canonicalIP(ip)
 	return p.Write(ctx, ip, instance, check, func(ctx context.Context, droplet int64) (int64, error) {
-		action, err := p.family(ip).assign(ctx, ip.String(), int(droplet))
+		action, err := p.selectFamilyAPI(ip).assignAddress(ctx, ip.String(), int(droplet))
 		switch {
 		case err != nil:
-			return 0, claimFault(ip, droplet, err)
+			return 0, classifyClaimError(ip, droplet, err)
 		case action == nil:
 			return 0, nil
 		}
@@ -135,14 +136,14 @@ func (p *Provider) Claim(ctx context.Context, ip netip.Addr, instance string, ch
 	})
 }
 
-// Pending reads the action. In a state that is not known to be its end, and without an answer about it, the address
-// tells whether it is in progress.
+// Pending reads the action and reports whether it is in progress. If the API does not find the action, or returns an
+// unknown status, the result is whether the address is locked.
 func (p *Provider) Pending(ctx context.Context, ip netip.Addr, action string) (bool, error) {
-	ip = canonical(ip)
+	ip = canonicalIP(ip)
 	return p.ActionRunning(ctx, ip, action, func(ctx context.Context, id int64) (*cloudhttp.Action, error) {
-		a, err := p.family(ip).action(ctx, ip.String(), int(id))
+		a, err := p.selectFamilyAPI(ip).getAction(ctx, ip.String(), int(id))
 		if err != nil {
-			err = fault(fmt.Sprintf("action %d", id), err)
+			err = classifyError(fmt.Sprintf("action %d", id), err)
 			if status, _, _ := Refusal(err); status == http.StatusNotFound {
 				return nil, nil
 			}
@@ -153,7 +154,7 @@ func (p *Provider) Pending(ctx context.Context, ip netip.Addr, action string) (b
 			return nil, cloudhttp.Invalid("action %d was asked for, the answer is about another or none", id)
 		case a.Status == godo.ActionInProgress:
 			return &cloudhttp.Action{Running: true}, nil
-		case ended(*a):
+		case hasEnded(*a):
 			return &cloudhttp.Action{Failed: a.Status == actionErrored}, nil
 		}
 		return nil, nil

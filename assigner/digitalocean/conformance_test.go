@@ -76,7 +76,7 @@ func (a *account) provider(t testing.TB, configure ...func(*Options)) *Provider 
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Close)
-	p.gap = 0
+	p.minClaimInterval = 0
 	p.Reads.SetLimit(1000)
 	return p
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/buoy-lb/buoy/assigner/cloudhttp"
 )
 
-// fault returns an error of godo with its class. subject is what the request was about.
-func fault(subject string, err error) error {
+// classifyError returns an error of godo with its class. subject is what the request was about.
+func classifyError(subject string, err error) error {
 	refused, ok := errors.AsType[*godo.ErrorResponse](err)
 	if !ok || refused.Response == nil {
 		return cloudhttp.Unanswered(err)
@@ -28,8 +28,8 @@ func fault(subject string, err error) error {
 	return out
 }
 
-// lacking returns err, the fault of a request that needs scope, and names the scope if the token lacks it.
-func lacking(scope string, err error) error {
+// explainMissingScope returns err, the error of a request that needs scope. After a 403 it adds that the token lacks scope.
+func explainMissingScope(scope string, err error) error {
 	if e, ok := errors.AsType[*cloudhttp.APIError](err); ok && e.Status == http.StatusForbidden {
 		e.Scope = scope
 		e.Lacks("the scope " + scope)
@@ -37,10 +37,10 @@ func lacking(scope string, err error) error {
 	return err
 }
 
-// claimFault returns the error of a claim. An IPv6 address may be refused with 400 for the reasons for which an IPv4
-// address is refused with 422.
-func claimFault(ip netip.Addr, droplet int64, err error) error {
-	err = lacking("reserved_ip:update", fault(fmt.Sprintf("reserved IP %s or droplet %d", ip, droplet), err))
+// classifyClaimError returns the error of a claim with its class. A 400 for an IPv6 address is Pending, because it may have
+// the same reasons as a 422 for an IPv4 address.
+func classifyClaimError(ip netip.Addr, droplet int64, err error) error {
+	err = explainMissingScope("reserved_ip:update", classifyError(fmt.Sprintf("reserved IP %s or droplet %d", ip, droplet), err))
 	var e *assigner.Error
 	if status, _, _ := Refusal(err); status == http.StatusBadRequest && ip.Is6() && errors.As(err, &e) {
 		e.Class = assigner.Pending
@@ -62,8 +62,8 @@ func retryAfter(h http.Header) time.Duration {
 	return min(time.Until(time.Unix(reset, 0)), cloudhttp.MaxRetryAfter)
 }
 
-// Refusal returns the API's answer if err is one, otherwise the status 0. The id is the one that belongs to the status
-// ("unprocessable_entity"), since godo does not return the answer's own.
+// Refusal returns the API's answer if err is an error response, and otherwise the status 0. The id, such as
+// "unprocessable_entity", is derived from the status, because godo does not return the id of the answer.
 func Refusal(err error) (status int, id, message string) {
 	e, ok := errors.AsType[*cloudhttp.APIError](err)
 	if !ok {

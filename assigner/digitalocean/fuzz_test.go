@@ -127,7 +127,7 @@ func FuzzMetadata(f *testing.F) {
 			t.Errorf("a hint from an answer %d", status)
 		}
 		for _, ip := range ips {
-			if ip != canonical(ip) || !ip.IsValid() || !bytes.Contains(body, []byte("true")) {
+			if ip != canonicalIP(ip) || !ip.IsValid() || !bytes.Contains(body, []byte("true")) {
 				t.Errorf("hint %v from %s", ip, body)
 			}
 		}

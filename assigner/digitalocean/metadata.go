@@ -15,11 +15,11 @@ type metadata struct {
 	Hostname string `json:"hostname"`
 	Region   string `json:"region"`
 	Reserved struct {
-		IPv4 reserved `json:"ipv4"`
-		IPv6 reserved `json:"ipv6"`
+		IPv4 reservedStatus `json:"ipv4"`
+		IPv6 reservedStatus `json:"ipv6"`
 	} `json:"reserved_ip"`
 	Floating struct { // the former name, IPv4 only
-		IPv4 reserved `json:"ipv4"`
+		IPv4 reservedStatus `json:"ipv4"`
 	} `json:"floating_ip"`
 	Interfaces struct {
 		Public []struct {
@@ -36,17 +36,17 @@ type network struct {
 	Address string `json:"ip_address"`
 }
 
-// reserved is the droplet's reserved address of one family.
-type reserved struct {
-	Active  flag   `json:"active"`
-	Address string `json:"ip_address"`
+// reservedStatus is what the metadata says of the droplet's reserved address of one family.
+type reservedStatus struct {
+	Active  lenientBool `json:"active"`
+	Address string      `json:"ip_address"`
 }
 
-// flag is true for true and for "true", which the text form of the metadata has.
-type flag bool
+// lenientBool is true for the JSON value true, and also for the string "true", which the text form of the metadata has.
+type lenientBool bool
 
 // UnmarshalJSON accepts any value, so that the rest of the answer remains usable.
-func (f *flag) UnmarshalJSON(b []byte) error {
+func (f *lenientBool) UnmarshalJSON(b []byte) error {
 	*f = strings.Trim(string(b), `" `) == "true"
 	return nil
 }
@@ -60,7 +60,7 @@ func (p *Provider) readMetadata(ctx context.Context) (metadata, error) {
 	return m, err
 }
 
-// decodeMetadata does the same, but the answer need not name the droplet. It returns its URL for error messages.
+// decodeMetadata is like readMetadata, but accepts an answer without a droplet ID. It also returns the URL, for error messages.
 func (p *Provider) decodeMetadata(ctx context.Context) (m metadata, u string, err error) {
 	u, content, err := p.Metadata.Get(ctx, "metadata/v1.json")
 	if err != nil {
@@ -82,9 +82,10 @@ func (p *Provider) Hint(ctx context.Context) (ips []netip.Addr, err error) {
 	if known := p.KnownID(); known != 0 && known != m.Droplet {
 		return nil, fmt.Errorf("the metadata is droplet %d's, this node claims for droplet %d", m.Droplet, known)
 	}
-	for _, r := range []reserved{m.Reserved.IPv4, m.Reserved.IPv6, m.Floating.IPv4} {
+	for _, r := range []reservedStatus{m.Reserved.IPv4, m.Reserved.IPv6, m.Floating.IPv4} {
 		ip, err := netip.ParseAddr(r.Address)
-		if ip = canonical(ip); bool(r.Active) && err == nil && !slices.Contains(ips, ip) {
+		ip = canonicalIP(ip)
+		if bool(r.Active) && err == nil && !slices.Contains(ips, ip) {
 			ips = append(ips, ip)
 		}
 	}
@@ -94,7 +95,8 @@ func (p *Provider) Hint(ctx context.Context) (ips []netip.Addr, err error) {
 // LocalAddr returns the local address at which the packets for ip arrive. For IPv6 that is ip itself, for IPv4 the
 // droplet's anchor address. A droplet made from a custom image has no anchor: there it is the public address.
 func (p *Provider) LocalAddr(ctx context.Context, ip netip.Addr) (local netip.Addr, anchor bool, err error) {
-	if ip = canonical(ip); ip.Is6() {
+	ip = canonicalIP(ip)
+	if ip.Is6() {
 		return ip, false, nil
 	}
 	m, u, err := p.decodeMetadata(ctx)
@@ -102,11 +104,11 @@ func (p *Provider) LocalAddr(ctx context.Context, ip netip.Addr) (local netip.Ad
 		return netip.Addr{}, false, err
 	}
 	for _, public := range m.Interfaces.Public {
-		if local, err = netip.ParseAddr(public.Anchor.Address); err == nil {
-			return local, true, nil
+		if addr, err := netip.ParseAddr(public.Anchor.Address); err == nil {
+			return addr, true, nil
 		}
-		if local, err = netip.ParseAddr(public.IPv4.Address); err == nil {
-			return local, false, nil
+		if addr, err := netip.ParseAddr(public.IPv4.Address); err == nil {
+			return addr, false, nil
 		}
 	}
 	return netip.Addr{}, false, fmt.Errorf("the answer of %s names no public IPv4 address", u)

@@ -78,7 +78,7 @@ func stubProvider(t testing.TB, url string) *Provider {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Close)
-	p.gap = 0
+	p.minClaimInterval = 0
 	return p
 }
 

@@ -16,19 +16,20 @@ import (
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
-// claimInterval is the least time between two requests of this node that move the same address.
+// claimInterval is the minimum time between two requests of this node that move the same address.
 const claimInterval = 2 * time.Second
 
 // Provider moves reserved IPs to droplets. It is safe for concurrent use.
 type Provider struct {
 	*cloudhttp.Cloud
-	api *godo.Client
-	gap time.Duration // claimInterval
+	api              *godo.Client
+	minClaimInterval time.Duration // claimInterval, except in tests
 
-	// The generation of the last token that could see droplets, and the account's actions; 0: none yet.
+	// These are the generations of the last token that could see droplets, and of the last token that could see the
+	// account's actions. They are 0 until a token has done so.
 	seesDroplets, seesActions atomic.Uint64
 
-	region atomic.Value // the string that the API has returned for this node's droplet; nil: none yet
+	region atomic.Value // the region of this node's droplet as a string; nil until the API has returned it
 }
 
 var (
@@ -51,16 +52,17 @@ func New(o cloudhttp.Options) (*Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Provider{Cloud: cloud, gap: claimInterval}
-	cloud.Identify = p.identify
-	if p.api, err = godo.New(cloud.Client, godo.SetBaseURL(cloud.API.String())); err != nil {
+	p := &Provider{Cloud: cloud, minClaimInterval: claimInterval}
+	cloud.Identify = p.readDropletID
+	p.api, err = godo.New(cloud.Client, godo.SetBaseURL(cloud.API.String()))
+	if err != nil {
 		return nil, fmt.Errorf("set up the API client: %w", err)
 	}
 	return p, nil
 }
 
-// identify returns this droplet's ID according to the metadata service.
-func (p *Provider) identify(ctx context.Context) (int64, error) {
+// readDropletID returns this droplet's ID according to the metadata service.
+func (p *Provider) readDropletID(ctx context.Context) (int64, error) {
 	m, err := p.readMetadata(ctx)
 	return m.Droplet, err
 }
@@ -72,17 +74,17 @@ func (p *Provider) SelfTest(ctx context.Context, ip netip.Addr) error {
 	if err != nil {
 		return err
 	}
-	r, err := p.reservation(ctx, ip)
+	r, err := p.readReservation(ctx, ip)
 	if err != nil {
 		return err
 	}
 	if p.region.Load() == nil || r.droplet == nil {
-		if _, err = p.readRegion(ctx, self); err != nil {
+		if _, err := p.readRegion(ctx, self); err != nil {
 			return err
 		}
 	}
-	if canonical(ip).Is6() && p.seesActions.Load() != p.Token.Generation() {
-		if _, err := p.ipv6Locked(ctx); err != nil {
+	if canonicalIP(ip).Is6() && p.seesActions.Load() != p.Token.Generation() {
+		if _, err := p.readIPv6Lock(ctx); err != nil {
 			return err
 		}
 	}
@@ -94,7 +96,7 @@ func (p *Provider) readDroplet(ctx context.Context, id int64) (*godo.Droplet, er
 	token := p.Token.Generation()
 	droplet, _, err := p.api.Droplets.Get(ctx, int(id))
 	if err != nil {
-		return nil, lacking("droplet:read", fault(fmt.Sprintf("droplet %d", id), err))
+		return nil, explainMissingScope("droplet:read", classifyError(fmt.Sprintf("droplet %d", id), err))
 	}
 	if droplet == nil || int64(droplet.ID) != id {
 		return nil, cloudhttp.Invalid("droplet %d was asked for, the answer is about another or none", id)
@@ -105,14 +107,14 @@ func (p *Provider) readDroplet(ctx context.Context, id int64) (*godo.Droplet, er
 
 // Instance returns the name and the addresses of a droplet.
 func (p *Provider) Instance(ctx context.Context, instance string) (m assigner.Instance, err error) {
-	id, _ := strconv.ParseInt(instance, 10, 64) // 0 if it is none: there is no such droplet
+	id, _ := strconv.ParseInt(instance, 10, 64) // An invalid ID becomes 0, which the API does not find.
 	droplet, err := p.readDroplet(ctx, id)
 	if err != nil {
 		return m, err
 	}
 	m.Name = oneline.Of(droplet.Name)
 	for _, find := range []func() (string, error){droplet.PrivateIPv4, droplet.PublicIPv4, droplet.PublicIPv6} {
-		text, _ := find() // "": there is none
+		text, _ := find() // The text is empty if the droplet has no such address.
 		if ip, err := netip.ParseAddr(text); err == nil {
 			m.Addresses = append(m.Addresses, ip)
 		}
@@ -135,14 +137,15 @@ func (p *Provider) readRegion(ctx context.Context, id int64) (region string, err
 	return region, nil
 }
 
-// checkRegion returns an error if the address and the droplet are in different regions, as far as these are known.
+// checkRegion returns an error if the address and the droplet are in different regions. An unknown region is no error.
 func (p *Provider) checkRegion(ctx context.Context, r *reservation, droplet int64) (err error) {
 	if r.region == "" {
 		return nil
 	}
 	region, known := p.region.Load().(string)
 	if !known || droplet != p.KnownID() {
-		if region, err = p.readRegion(ctx, droplet); err != nil {
+		region, err = p.readRegion(ctx, droplet)
+		if err != nil {
 			return nil // the region is not known
 		}
 	}
