@@ -30,14 +30,14 @@ func (p *Provider) Describe(ctx context.Context) (assigner.Place, error) {
 	_, text, _ := p.Metadata.Get(ctx, "hetzner/v1/metadata/public-ipv4") // A server need not have that address.
 	public, _ := netip.ParseAddr(strings.TrimSpace(string(text)))
 	return assigner.Place{
-		Instance: instance(id), Name: oneline.Of(strings.TrimSpace(texts["hostname"])),
-		Region: oneline.Of(strings.TrimSpace(texts["region"])), Private: firstPrivate(texts["private-networks"]), Public: public,
+		Instance: formatServerID(id), Name: oneline.Of(strings.TrimSpace(texts["hostname"])),
+		Region: oneline.Of(strings.TrimSpace(texts["region"])), Private: findFirstPrivateIP(texts["private-networks"]), Public: public,
 	}, nil
 }
 
-// firstPrivate returns this server's address in the first of its private networks, which the metadata service lists in
-// YAML; the zero Addr if there is none.
-func firstPrivate(networks string) netip.Addr {
+// findFirstPrivateIP returns this server's address in the first of its private networks, which the metadata service lists
+// in YAML. It returns the zero Addr if the server is in no private network.
+func findFirstPrivateIP(networks string) netip.Addr {
 	for line := range strings.Lines(networks) {
 		if value, ok := strings.CutPrefix(strings.TrimLeft(line, "- "), "ip:"); ok {
 			ip, _ := netip.ParseAddr(strings.Trim(value, "\"' \r\n"))
@@ -47,14 +47,14 @@ func firstPrivate(networks string) netip.Addr {
 	return netip.Addr{}
 }
 
-// Addresses lists the project's floating IPs. It also reads this server: that shows its network zone, and that the token
-// is one of its project.
+// Addresses lists the project's floating IPs. It also reads this server, to learn its network zone and to make sure that
+// the token belongs to the server's project.
 func (p *Provider) Addresses(ctx context.Context) (out []assigner.Address, err error) {
 	self, err := p.ID(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all, err := p.list(ctx)
+	all, err := p.listFloatingIPs(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -63,13 +63,13 @@ func (p *Provider) Addresses(ctx context.Context) (out []assigner.Address, err e
 		return nil, err
 	}
 	for _, f := range all {
-		a := assigner.Address{IP: usable(f), Region: zone(f.HomeLocation), Blocked: f.Blocked}
+		a := assigner.Address{IP: usableIP(f), Region: networkZone(f.HomeLocation), Blocked: f.Blocked}
 		if !a.IP.IsValid() {
 			return nil, cloudhttp.Invalid("floating IP %d has no address", f.ID)
 		}
-		a.Here = a.Region != "" && a.Region == zone(server.Location)
+		a.Here = a.Region != "" && a.Region == networkZone(server.Location)
 		if f.Server != nil {
-			a.Holder = instance(f.Server.ID)
+			a.Holder = formatServerID(f.Server.ID)
 		}
 		out = append(out, a)
 	}
@@ -77,17 +77,18 @@ func (p *Provider) Addresses(ctx context.Context) (out []assigner.Address, err e
 	return out, nil
 }
 
-// usable returns the address that a server can use: of an IPv6 network the one that ends with ::1.
-func usable(f *hcloud.FloatingIP) netip.Addr {
+// usableIP returns the address of f that a server can use. For an IPv6 network that is the address that ends with ::1.
+func usableIP(f *hcloud.FloatingIP) netip.Addr {
 	ip, _ := netip.AddrFromSlice(f.IP)
-	if ip = ip.Unmap(); ip.Is6() {
+	ip = ip.Unmap()
+	if ip.Is6() {
 		return ip.Next()
 	}
 	return ip
 }
 
-// zone returns the network zone of a location; "" if it is not known.
-func zone(l *hcloud.Location) string {
+// networkZone returns the network zone of a location, or "" if it is not known.
+func networkZone(l *hcloud.Location) string {
 	if l == nil {
 		return ""
 	}

@@ -47,7 +47,7 @@ func TestPrivateNetworksInYAML(t *testing.T) {
 		"- alias_ips: []\r\n  gateway: 10.0.0.1\r\n  ip: \"10.0.0.2\"\r\n": "10.0.0.2",
 		"- network: 10.0.0.0/8\n":                                          "invalid IP", "[]\n": "invalid IP", "": "invalid IP", "- ip: soon": "invalid IP",
 	} {
-		if got := firstPrivate(text).String(); got != want {
+		if got := findFirstPrivateIP(text).String(); got != want {
 			t.Errorf("%q: %s; want %s", text, got, want)
 		}
 	}

@@ -112,7 +112,7 @@ func (p *project) conformance(t *testing.T, ip netip.Addr) *assignertest.Cloud {
 		SetHolder: func(instance string) { p.hold(t, ip, instance) },
 		Holder: func() string {
 			if h := p.Holder(ip); h != 0 {
-				return instance(h)
+				return formatServerID(h)
 			}
 			return ""
 		},

@@ -6,10 +6,10 @@
 //     until it gets a 404. It reads the pages itself, since FloatingIP.All follows any "next page" without end. An
 //     IPv6 floating IP is a /64 network.
 //   - Only the server in a floating IP shows its holder. The assign of an address that is here already is refused
-//     with 422 floating_ip_assigned. Like every 409, 422 and 423 it has the class Pending, and the Claimer checks the
+//     with 422 floating_ip_assigned. Like every 409, 422 and 423 it has the class Pending, and the Claimer verifies the
 //     holder.
 //   - A floating IP does not show a running action, and what it shows meanwhile is not documented. So Holder first
-//     reads the running actions; a routine check omits that.
+//     reads the running actions; a routine verification omits that read.
 //   - GetByID returns nil without an error for a 404, and zero values for a 200 with other content.
 //   - Hetzner blocks an address because of abuse, on whichever server it is.
 //

@@ -19,15 +19,15 @@ import (
 
 // ask makes each kind of request once, with a provider that knows the floating IP's ID.
 var ask = map[string]func(*testing.T, *Provider) error{
-	"look": func(t *testing.T, p *Provider) error { _, err := p.address(t.Context(), ip); return err },
+	"look": func(t *testing.T, p *Provider) error { _, err := p.readFloatingIP(t.Context(), ip); return err },
 	"look, new": func(t *testing.T, p *Provider) error {
-		p.remember(ip, 0)
-		_, err := p.address(t.Context(), ip)
+		p.cacheID(ip, 0)
+		_, err := p.readFloatingIP(t.Context(), ip)
 		return err
 	},
-	"locked": func(t *testing.T, p *Provider) error { _, err := p.locked(t.Context(), ip); return err },
+	"locked": func(t *testing.T, p *Provider) error { _, err := p.readLock(t.Context(), ip); return err },
 	"claim": func(t *testing.T, p *Provider) error {
-		_, err := p.Claim(t.Context(), ip, instance(lb1), yes)
+		_, err := p.Claim(t.Context(), ip, formatServerID(lb1), yes)
 		return err
 	},
 	"follow": func(t *testing.T, p *Provider) error { _, err := p.Pending(t.Context(), ip, "900001"); return err },
@@ -116,7 +116,7 @@ func TestAnswersAreClassed(t *testing.T) {
 		for op, do := range ask {
 			t.Run(name+"/"+op, func(t *testing.T) {
 				requests.Store(0)
-				p.remember(ip, 4002)
+				p.cacheID(ip, 4002)
 				err := do(t, p)
 				if op == "locked" && (c.status == 404 || strings.Contains(c.body, "pagination")) {
 					if err != nil || requests.Load() != 1 {
@@ -159,7 +159,7 @@ func stubProvider(t testing.TB, url string) *Provider {
 		t.Fatal(err)
 	}
 	p.Reads.SetLimit(1e9)
-	p.remember(ip, 4002)
+	p.cacheID(ip, 4002)
 	t.Cleanup(p.Close)
 	return p
 }
@@ -203,7 +203,7 @@ func TestUnknownActionIsWatchedAtTheAddress(t *testing.T) {
 	project.SetPendingNew(true)
 	project.Inject(hetznertest.Fault{Method: http.MethodPost, Effect: hetznertest.ActionGone})
 	p := project.provider(t)
-	action, err := p.Claim(t.Context(), ip, instance(lb1), yes)
+	action, err := p.Claim(t.Context(), ip, formatServerID(lb1), yes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -227,7 +227,7 @@ func TestClaimDuringForeignAction(t *testing.T) {
 		t.Fatal(err)
 	}
 	claimer := assignertest.NewCaller(project.provider(t), nil)
-	request := assigner.Request{IP: ip, Fence: freely, RecordedHolder: instance(lb2)}
+	request := assigner.Request{IP: ip, Fence: freely, RecordedHolder: formatServerID(lb2)}
 	_, err := claimer.Ensure(t.Context(), request)
 	var e *assigner.Error
 	if !errors.As(err, &e) || e.Class != assigner.Pending || !strings.Contains(err.Error(), "locked") {

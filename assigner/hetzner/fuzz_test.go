@@ -47,7 +47,7 @@ func FuzzAnswers(f *testing.F) {
 		synctest.Test(t, func(t *testing.T) {
 			p := stubProvider(t, "https://api.example/")
 			if !numberKnown {
-				p.remember(ip, 0)
+				p.cacheID(ip, 0)
 			}
 			client := &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
 				status, body := lookStatus, look

@@ -72,7 +72,7 @@ func TestRequestsNameNodeAndEpoch(t *testing.T) {
 	if _, err := p.Holder(ctx, ip); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Claim(ctx, ip, instance(lb1), yes); err != nil {
+	if _, err := p.Claim(ctx, ip, formatServerID(lb1), yes); err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range seen.seen {
@@ -91,7 +91,7 @@ func TestWriteNeedsARight(t *testing.T) {
 	p := stubProvider(t, url)
 	expired := errors.New("expired")
 	var checks atomic.Int32
-	_, err := p.Claim(t.Context(), ip, instance(lb1), func() error { checks.Add(1); return expired })
+	_, err := p.Claim(t.Context(), ip, formatServerID(lb1), func() error { checks.Add(1); return expired })
 	var e *assigner.Error
 	if !errors.As(err, &e) || e.Class != assigner.NoRight || !errors.Is(err, expired) || checks.Load() != 1 {
 		t.Errorf("%v after %d checks; want the check's error after one, classed as no right", err, checks.Load())
@@ -120,7 +120,7 @@ func TestOnePermitIsOneRequest(t *testing.T) {
 		if _, err := p.Holder(t.Context(), ip); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := p.Claim(t.Context(), ip, instance(lb1), yes); err == nil {
+		if _, err := p.Claim(t.Context(), ip, formatServerID(lb1), yes); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 		if n := len(project.Writes()); n != 1 {
@@ -149,7 +149,7 @@ func TestIDsAreRemembered(t *testing.T) {
 			t.Errorf("requests %s; want %s", got, strings.Join(want, ", "))
 		}
 	}
-	list, one := "GET /floating_ips", "GET /floating_ips/"+instance(project.id)
+	list, one := "GET /floating_ips", "GET /floating_ips/"+formatServerID(project.id)
 	look(list, list, one+"/actions", one)
 	look(one+"/actions", one)
 	project.DeleteFloatingIP(ip)
@@ -157,10 +157,10 @@ func TestIDsAreRemembered(t *testing.T) {
 		t.Errorf("a deleted address: %v", err)
 	}
 	anew := project.AddFloatingIP(netip.PrefixFrom(ip, 32), 0)
-	one = "GET /floating_ips/" + instance(anew)
+	one = "GET /floating_ips/" + formatServerID(anew)
 	look(list, list, one+"/actions", one)
 	look(one+"/actions", one)
-	if _, err := p.Claim(t.Context(), ip, instance(lb1), yes); err != nil || project.Holder(ip) != lb1 {
+	if _, err := p.Claim(t.Context(), ip, formatServerID(lb1), yes); err != nil || project.Holder(ip) != lb1 {
 		t.Errorf("claim of the new one: %v, held by %d", err, project.Holder(ip))
 	}
 }
@@ -175,11 +175,11 @@ func TestIDIsReadBeforeTheTicket(t *testing.T) {
 		before = seen.paths()
 		return yes, func(error) {}, nil
 	}
-	_, err := assigner.New(p, nil).Ensure(t.Context(), assigner.Request{IP: ip, Fence: fence, RecordedHolder: instance(lb2)})
+	_, err := assigner.New(p, nil).Ensure(t.Context(), assigner.Request{IP: ip, Fence: fence, RecordedHolder: formatServerID(lb2)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := "GET /floating_ips"; len(before) != 1 || before[0] != want || seen.paths()[1] != "POST /floating_ips/"+instance(project.id)+"/actions/assign" {
+	if want := "GET /floating_ips"; len(before) != 1 || before[0] != want || seen.paths()[1] != "POST /floating_ips/"+formatServerID(project.id)+"/actions/assign" {
 		t.Errorf("requests %q, %q of them before the ticket; want %s, then the POST", seen.paths(), before, want)
 	}
 }
@@ -189,11 +189,11 @@ func TestRoutineCheckIsOneRequest(t *testing.T) {
 	project := newProject(t)
 	seen, url := recording(t, project.API())
 	p := project.provider(t, func(o *Options) { o.APIURL = url })
-	p.remember(ip, project.id)
+	p.cacheID(ip, project.id)
 	if _, err := p.Holder(assigner.WithRoutine(t.Context()), ip); err != nil {
 		t.Fatal(err)
 	}
-	if got := seen.paths(); len(got) != 1 || got[0] != "GET /floating_ips/"+instance(project.id) {
+	if got := seen.paths(); len(got) != 1 || got[0] != "GET /floating_ips/"+formatServerID(project.id) {
 		t.Errorf("requests %q; want the address alone", got)
 	}
 }
