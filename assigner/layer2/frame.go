@@ -21,12 +21,12 @@ const (
 	sourceLinkLayer       = 1 // RFC 4861, section 4.6.1
 	targetLinkLayer       = 2
 	flagOverride          = 0x20000000 // section 4.4
-	neighborHopLimit      = 255        // a forwarded packet has less
+	neighborHopLimit      = 255        // a forwarded packet has a lower hop limit
 
 	etherLen = 14
 	arpLen   = 28
 	ipv6Len  = 40
-	ndLen    = 32 // type to target, and one link-layer option
+	ndLen    = 32 // the message from its type to its target address, and one link-layer option
 )
 
 var (
@@ -35,68 +35,74 @@ var (
 	allNodes  = netip.MustParseAddr("ff02::1")
 )
 
-// announcements returns the frames that tell the neighbours that mac has ip. For IPv4 these are a gratuitous
+// buildAnnouncements returns the frames that tell the neighbours that mac has ip. For IPv4 these are a gratuitous
 // ARP request and a reply, since some systems accept only one of them (RFC 5944, section 4.6); for IPv6 it is
 // an unsolicited neighbour advertisement with the override flag (RFC 4861, section 7.2.6).
-func announcements(mac net.HardwareAddr, ip netip.Addr) [][]byte {
+func buildAnnouncements(mac net.HardwareAddr, ip netip.Addr) [][]byte {
 	if ip.Is6() {
-		return [][]byte{nd(mac, ip, allNodes, neighborAdvertisement, flagOverride, ip)}
+		return [][]byte{buildND(mac, ip, allNodes, neighborAdvertisement, flagOverride, ip)}
 	}
 	return [][]byte{
-		arp(arpRequest, mac, ip, noMAC, ip),
-		arp(arpReply, mac, ip, mac, ip),
+		buildARP(arpRequest, mac, ip, noMAC, ip),
+		buildARP(arpReply, mac, ip, mac, ip),
 	}
 }
 
-// request returns the frame that asks which machine has ip. The sender address of an ARP probe is empty, so
+// buildProbe returns the frame that asks which machine has ip. The sender address of an ARP probe is empty, so
 // that no neighbour table changes (RFC 5227, section 2.1.1). A neighbour solicitation comes from source, the
 // link-local address, so that the answer is not sent to all nodes.
-func request(mac net.HardwareAddr, source, ip netip.Addr) []byte {
+func buildProbe(mac net.HardwareAddr, source, ip netip.Addr) []byte {
 	if ip.Is6() {
-		return nd(mac, source, solicitedNode(ip), neighborSolicitation, 0, ip)
+		return buildND(mac, source, solicitedNodeGroup(ip), neighborSolicitation, 0, ip)
 	}
-	return arp(arpRequest, mac, netip.IPv4Unspecified(), noMAC, ip)
+	return buildARP(arpRequest, mac, netip.IPv4Unspecified(), noMAC, ip)
 }
 
-// answer returns the MAC address of the machine that claims in the received frame to have ip.
-func answer(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
+// parseAnswer returns the sender's MAC address, and reports whether the received frame says that the sender has ip.
+func parseAnswer(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
 	if ip.Is6() {
-		return answerND(frame, ip)
+		return parseNDAnswer(frame, ip)
 	}
-	return answerARP(frame, ip)
+	return parseARPAnswer(frame, ip)
 }
 
-// ether returns the header of an Ethernet frame, with room for size bytes.
-func ether(dst, src net.HardwareAddr, kind uint16, size int) []byte {
+// buildEthernetHeader returns the header of an Ethernet frame, with capacity for size more bytes.
+func buildEthernetHeader(dst, src net.HardwareAddr, kind uint16, size int) []byte {
 	b := make([]byte, 0, etherLen+size)
-	b = append(append(b, dst...), src...)
+	b = append(b, dst...)
+	b = append(b, src...)
 	return binary.BigEndian.AppendUint16(b, kind)
 }
 
-// arp returns a broadcast ARP packet for IPv4 over Ethernet (RFC 826).
-func arp(op uint16, senderMAC net.HardwareAddr, sender netip.Addr, targetMAC net.HardwareAddr, target netip.Addr) []byte {
-	b := ether(broadcast, senderMAC, etherARP, arpLen)
+// buildARP returns a broadcast ARP packet for IPv4 over Ethernet (RFC 826).
+func buildARP(op uint16, senderMAC net.HardwareAddr, sender netip.Addr, targetMAC net.HardwareAddr, target netip.Addr) []byte {
+	b := buildEthernetHeader(broadcast, senderMAC, etherARP, arpLen)
 	b = append(b, 0, 1, 8, 0, 6, 4) // Ethernet, IPv4, the lengths of their addresses
 	b = binary.BigEndian.AppendUint16(b, op)
-	b = append(append(b, senderMAC...), sender.AsSlice()...)
-	return append(append(b, targetMAC...), target.AsSlice()...)
+	b = append(b, senderMAC...)
+	b = append(b, sender.AsSlice()...)
+	b = append(b, targetMAC...)
+	return append(b, target.AsSlice()...)
 }
 
-func answerARP(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
+// parseARPAnswer is parseAnswer for IPv4. It accepts requests and replies alike.
+func parseARPAnswer(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
 	if len(frame) < etherLen+arpLen || !bytes.Equal(frame[12:20], []byte{8, 6, 0, 1, 8, 0, 6, 4}) {
 		return nil, false
 	}
-	mac, sender := net.HardwareAddr(frame[22:28]), netip.AddrFrom4([4]byte(frame[28:32]))
-	return mac, sender == ip // in requests and replies alike
+	mac := net.HardwareAddr(frame[22:28])
+	sender := netip.AddrFrom4([4]byte(frame[28:32]))
+	return mac, sender == ip
 }
 
-// nd returns a neighbour discovery message about target (RFC 4861, sections 4.3 and 4.4), with its link-layer
+// buildND returns a neighbour discovery message about target (RFC 4861, sections 4.3 and 4.4), with its link-layer
 // address option. dst is a multicast address.
-func nd(mac net.HardwareAddr, src, dst netip.Addr, kind byte, flags uint32, target netip.Addr) []byte {
+func buildND(mac net.HardwareAddr, src, dst netip.Addr, kind byte, flags uint32, target netip.Addr) []byte {
 	group := dst.As16()
-	b := ether(append(net.HardwareAddr{0x33, 0x33}, group[12:]...), mac, etherIPv6, ipv6Len+ndLen)
+	b := buildEthernetHeader(append(net.HardwareAddr{0x33, 0x33}, group[12:]...), mac, etherIPv6, ipv6Len+ndLen)
 	b = append(b, 0x60, 0, 0, 0, 0, ndLen, protocolICMPv6, neighborHopLimit)
-	b = append(append(b, src.AsSlice()...), dst.AsSlice()...)
+	b = append(b, src.AsSlice()...)
+	b = append(b, dst.AsSlice()...)
 	option := byte(targetLinkLayer)
 	if kind == neighborSolicitation {
 		option = sourceLinkLayer
@@ -104,13 +110,14 @@ func nd(mac net.HardwareAddr, src, dst netip.Addr, kind byte, flags uint32, targ
 	b = append(b, kind, 0, 0, 0)
 	b = binary.BigEndian.AppendUint32(b, flags)
 	b = append(b, target.AsSlice()...)
-	b = append(append(b, option, 1), mac...) // the length in units of 8 bytes
-	binary.BigEndian.PutUint16(b[etherLen+ipv6Len+2:], checksum(b[etherLen:]))
+	b = append(b, option, 1) // the option's length is in units of 8 bytes
+	b = append(b, mac...)
+	binary.BigEndian.PutUint16(b[etherLen+ipv6Len+2:], computeChecksum(b[etherLen:]))
 	return b
 }
 
-// answerND does not verify the checksum: a frame from the same machine has none yet.
-func answerND(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
+// parseNDAnswer is parseAnswer for IPv6. It ignores the checksum, which a frame from the same machine does not have yet.
+func parseNDAnswer(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
 	const body = etherLen + ipv6Len
 	if len(frame) < body+24 || binary.BigEndian.Uint16(frame[12:]) != etherIPv6 ||
 		frame[etherLen+6] != protocolICMPv6 || frame[etherLen+7] != neighborHopLimit ||
@@ -124,16 +131,17 @@ func answerND(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
 	return net.HardwareAddr(frame[6:12]), true
 }
 
-// solicitedNode returns the multicast group of ip (RFC 4291, section 2.7.1).
-func solicitedNode(ip netip.Addr) netip.Addr {
-	g, a := netip.MustParseAddr("ff02::1:ff00:0").As16(), ip.As16()
-	copy(g[13:], a[13:])
-	return netip.AddrFrom16(g)
+// solicitedNodeGroup returns the solicited-node multicast group of ip (RFC 4291, section 2.7.1).
+func solicitedNodeGroup(ip netip.Addr) netip.Addr {
+	group := netip.MustParseAddr("ff02::1:ff00:0").As16()
+	addr := ip.As16()
+	copy(group[13:], addr[13:])
+	return netip.AddrFrom16(group)
 }
 
-// checksum returns the checksum of an ICMPv6 message and its pseudo-header (RFC 8200, section 8.1). The
+// computeChecksum returns the checksum of an ICMPv6 message and its pseudo-header (RFC 8200, section 8.1). The
 // packet has no extension headers, and its checksum field is zero.
-func checksum(packet []byte) uint16 {
+func computeChecksum(packet []byte) uint16 {
 	length := uint32(len(packet) - ipv6Len)
 	sum := length + protocolICMPv6
 	for i := 8; i+1 < len(packet); i += 2 { // the addresses, then the message

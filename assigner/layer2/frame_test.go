@@ -32,22 +32,22 @@ func TestFrames(t *testing.T) {
 		got  []byte
 		want string
 	}{
-		"gratuitous ARP request": {announcements(ourMAC, ip4)[0], `
+		"gratuitous ARP request": {buildAnnouncements(ourMAC, ip4)[0], `
 			ffffffffffff 0242c000020b 0806
 			0001 0800 06 04 0001
 			0242c000020b c000020a
 			000000000000 c000020a`},
-		"gratuitous ARP reply": {announcements(ourMAC, ip4)[1], `
+		"gratuitous ARP reply": {buildAnnouncements(ourMAC, ip4)[1], `
 			ffffffffffff 0242c000020b 0806
 			0001 0800 06 04 0002
 			0242c000020b c000020a
 			0242c000020b c000020a`},
-		"ARP probe": {request(ourMAC, netip.Addr{}, ip4), `
+		"ARP probe": {buildProbe(ourMAC, netip.Addr{}, ip4), `
 			ffffffffffff 0242c000020b 0806
 			0001 0800 06 04 0001
 			0242c000020b 00000000
 			000000000000 c000020a`},
-		"unsolicited neighbour advertisement": {announcements(ourMAC, ip6)[0], `
+		"unsolicited neighbour advertisement": {buildAnnouncements(ourMAC, ip6)[0], `
 			333300000001 0242c000020b 86dd
 			60000000 0020 3a ff
 			20010db8000000000000000000000010
@@ -55,7 +55,7 @@ func TestFrames(t *testing.T) {
 			88 00 36c0 20000000
 			20010db8000000000000000000000010
 			02 01 0242c000020b`},
-		"neighbour solicitation": {request(ourMAC, local6, ip6), `
+		"neighbour solicitation": {buildProbe(ourMAC, local6, ip6), `
 			3333ff000010 0242c000020b 86dd
 			60000000 0020 3a ff
 			fe800000000000000042c0fffe00020b
@@ -68,14 +68,14 @@ func TestFrames(t *testing.T) {
 			t.Errorf("%s:\ngot  %x\nwant %x", name, c.got, want)
 		}
 	}
-	if n := len(announcements(ourMAC, ip4)); n != 2 {
+	if n := len(buildAnnouncements(ourMAC, ip4)); n != 2 {
 		t.Errorf("%d IPv4 announcements, want 2", n)
 	}
 }
 
 func TestAnswers(t *testing.T) {
-	reply := arp(arpReply, otherMAC, ip4, ourMAC, netip.IPv4Unspecified())
-	advert := nd(otherMAC, ip6, allNodes, neighborAdvertisement, flagOverride, ip6)
+	reply := buildARP(arpReply, otherMAC, ip4, ourMAC, netip.IPv4Unspecified())
+	advert := buildND(otherMAC, ip6, allNodes, neighborAdvertisement, flagOverride, ip6)
 	changed := func(frame []byte, at int, value byte) []byte {
 		f := append([]byte(nil), frame...)
 		f[at] = value
@@ -88,22 +88,22 @@ func TestAnswers(t *testing.T) {
 	}{
 		"ARP reply":                      {reply, ip4, otherMAC.String()},
 		"padded":                         {append(reply[:len(reply):len(reply)], make([]byte, 18)...), ip4, otherMAC.String()},
-		"another announces":              {announcements(otherMAC, ip4)[0], ip4, otherMAC.String()},
-		"another machine asks":           {request(otherMAC, netip.Addr{}, ip4), ip4, ""},
+		"another announces":              {buildAnnouncements(otherMAC, ip4)[0], ip4, otherMAC.String()},
+		"another machine asks":           {buildProbe(otherMAC, netip.Addr{}, ip4), ip4, ""},
 		"another address":                {reply, netip.MustParseAddr("192.0.2.99"), ""},
 		"cut off":                        {reply[:41], ip4, ""},
 		"not IPv4":                       {changed(reply, 17, 6), ip4, ""},
 		"advertisement":                  {advert, ip6, otherMAC.String()},
 		"advertisement of another":       {advert, netip.MustParseAddr("2001:db8::99"), ""},
 		"forwarded":                      {changed(advert, etherLen+7, 254), ip6, ""},
-		"another solicits":               {request(otherMAC, local6, ip6), ip6, ""},
+		"another solicits":               {buildProbe(otherMAC, local6, ip6), ip6, ""},
 		"advertisement without option":   {advert[:len(advert)-8], ip6, otherMAC.String()},
 		"advertisement, a foreign code":  {changed(advert, etherLen+ipv6Len+1, 1), ip6, ""},
 		"advertisement, cut off":         {advert[:etherLen+ipv6Len+23], ip6, ""},
 		"advertisement, wrong link type": {changed(advert, 12, 8), ip6, ""},
 		"nothing":                        {nil, ip6, ""},
 	} {
-		mac, ok := answer(c.frame, c.ip)
+		mac, ok := parseAnswer(c.frame, c.ip)
 		if ok != (c.want != "") || ok && mac.String() != c.want {
 			t.Errorf("%s: %v, %v; want %q", name, mac, ok, c.want)
 		}
@@ -111,12 +111,12 @@ func TestAnswers(t *testing.T) {
 }
 
 func FuzzAnswer(f *testing.F) {
-	for _, frame := range append(announcements(otherMAC, ip4), announcements(otherMAC, ip6)...) {
+	for _, frame := range append(buildAnnouncements(otherMAC, ip4), buildAnnouncements(otherMAC, ip6)...) {
 		f.Add(frame)
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		for _, ip := range []netip.Addr{ip4, ip6} {
-			if mac, ok := answer(frame, ip); ok && len(mac) != 6 {
+			if mac, ok := parseAnswer(frame, ip); ok && len(mac) != 6 {
 				t.Errorf("MAC address %v", mac)
 			}
 		}

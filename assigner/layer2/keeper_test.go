@@ -18,21 +18,21 @@ func TestStopWaits(t *testing.T) {
 			t.Error("stop has not waited")
 		default:
 		}
-		if !k.running() {
+		if !k.isRunning() {
 			t.Error("not alive although it runs")
 		}
 		close(k.done) // as run does when it returns
 		<-ended
-		if k.running() {
+		if k.isRunning() {
 			t.Error("alive although it has ended")
 		}
 	})
 }
 
 func TestScheduleOfAnnouncements(t *testing.T) {
-	k := &keeper{reset: 100 * time.Second}
+	k := &keeper{seriesStart: 100 * time.Second}
 	for _, want := range []int{0, 1, 2, 5, 65, 125, 185} {
-		if got := int((k.nextAnnouncement() - k.reset) / time.Second); got != want {
+		if got := int((k.nextAnnouncement() - k.seriesStart) / time.Second); got != want {
 			t.Errorf("announcement %d at %d s, want %d", k.announced, got, want)
 		}
 		k.announced++

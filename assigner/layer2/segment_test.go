@@ -196,7 +196,7 @@ func (h *host) waitUsable(t *testing.T) {
 	t.Helper()
 	l := &link{name: ifname, nl: h.nl}
 	eventually(t, h.name+" is usable", func() bool {
-		_, _, err := l.source(ip6)
+		_, _, err := l.findProbeSource(ip6)
 		return err == nil
 	})
 }
@@ -213,7 +213,7 @@ func (h *host) add(t *testing.T, prefix string) {
 // del removes ip, whichever program has added it.
 func (h *host) del(t *testing.T, ip netip.Addr) {
 	t.Helper()
-	found, err := (&link{name: ifname, nl: h.nl}).find(ip)
+	found, err := (&link{name: ifname, nl: h.nl}).findAddress(ip)
 	if err != nil {
 		t.Error(err)
 	}
@@ -226,7 +226,7 @@ func (h *host) del(t *testing.T, ip netip.Addr) {
 
 func (h *host) has(t *testing.T, ip netip.Addr) bool {
 	t.Helper()
-	found, err := (&link{name: ifname, nl: h.nl}).find(ip)
+	found, err := (&link{name: ifname, nl: h.nl}).findAddress(ip)
 	must(t, err)
 	return len(found) > 0
 }
@@ -313,7 +313,7 @@ func (h *host) listen(t *testing.T, ip netip.Addr, f func(mac string)) {
 	t.Helper()
 	index := h.link(t).Attrs().Index
 	var conn *os.File
-	must(t, h.do(func() (err error) { conn, err = listen(index, ip); return err }))
+	must(t, h.do(func() (err error) { conn, err = listenForAnswers(index, ip); return err }))
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -323,7 +323,7 @@ func (h *host) listen(t *testing.T, ip netip.Addr, f func(mac string)) {
 			if err != nil {
 				return
 			}
-			if mac, ok := answer(frame[:n], ip); ok {
+			if mac, ok := parseAnswer(frame[:n], ip); ok {
 				f(mac.String())
 			}
 		}
