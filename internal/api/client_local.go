@@ -21,7 +21,7 @@ import (
 // Local is a client of the daemon on this machine, through its unix socket.
 type Local struct {
 	remote
-	Absent error // replaces the error of a socket that does not exist; nil: none
+	Absent error // if not nil, it replaces the error for a socket that does not exist
 }
 
 // NewLocal returns a client of the daemon at socket. It connects with the first call.
@@ -35,49 +35,49 @@ func NewLocal(socket string) *Local {
 		if l.Absent != nil && errors.Is(err, fs.ErrNotExist) {
 			return l.Absent
 		}
-		return explainLocal(socket, err)
+		return explainLocalError(socket, err)
 	}}
 	return l
 }
 
 // Status returns the state of the cluster.
 func (l *Local) Status(ctx context.Context) (view.Status, error) {
-	return get[view.Status](ctx, l.remote, "/status", quickTimeout)
+	return getJSON[view.Status](ctx, l.remote, "/status", quickTimeout)
 }
 
 // History returns the past moves of the floating IPs, oldest first.
 func (l *Local) History(ctx context.Context) ([]view.Transition, error) {
-	return get[[]view.Transition](ctx, l.remote, "/history", quickTimeout)
+	return getJSON[[]view.Transition](ctx, l.remote, "/history", quickTimeout)
 }
 
 // Leader returns the leader. The error is an *fsm.NotLeaderError if none is known.
 func (l *Local) Leader(ctx context.Context) (view.Leader, error) {
-	return get[view.Leader](ctx, l.remote, "/leader", quickTimeout)
+	return getJSON[view.Leader](ctx, l.remote, "/leader", quickTimeout)
 }
 
-// Do has the cluster carry out r. to is the member that takes over after a transfer. The error is an *fsm.RefusedError if
-// r is refused, and nothing has changed.
+// Do has the cluster carry out r. to is the member that takes over after a transfer. If r is refused, nothing has changed
+// and the error is an *fsm.RefusedError.
 func (l *Local) Do(ctx context.Context, r fsm.Request) (to string, err error) {
-	return l.request(ctx, "", r, 2*grace) // the daemon may have to forward it to the leader
+	return l.sendClusterRequest(ctx, "", r, 2*timeoutMargin) // the daemon may have to forward it to the leader
 }
 
 // Init makes the daemon the first member of a new cluster, and returns notes about the machines that have the addresses.
 // The error is an *fsm.RefusedError if it is a member already or, without takeOver, if another cluster has an address.
 // With paused the cluster begins with a pause, before its first write to the cloud.
 func (l *Local) Init(ctx context.Context, takeOver, paused bool) (notes []string, err error) {
-	answer, err := post[initAnswer](ctx, l.remote, "/init", initRequest{takeOver, paused}, initTimeout+grace)
+	answer, err := postJSON[initAnswer](ctx, l.remote, "/init", initRequest{takeOver, paused}, initTimeout+timeoutMargin)
 	return answer.Notes, err
 }
 
 // Reload applies the daemon's configuration on disk and returns the changes. If the daemon refuses it,
 // nothing changes and the error is an *fsm.RefusedError.
 func (l *Local) Reload(ctx context.Context) (changed []string, err error) {
-	answer, err := post[reloadAnswer](ctx, l.remote, "/reload", nil, reloadTimeout+grace)
+	answer, err := postJSON[reloadAnswer](ctx, l.remote, "/reload", nil, reloadTimeout+timeoutMargin)
 	return answer.Changed, err
 }
 
-// Join makes the daemon a member of the cluster at address, with replace in place of the member of its
-// name, and calls progress with each message of the daemon. If ctx ends, the daemon gives up as well.
+// Join makes the daemon a member of the cluster at address, and calls progress with each message of the daemon. With
+// replace, the daemon takes the place of the member that has its name. If ctx ends, the daemon gives up as well.
 func (l *Local) Join(ctx context.Context, address string, replace bool, progress func(string)) error {
 	return l.postWithProgress(ctx, "/join", joinRequest{address, replace}, localJoinTimeout, progress)
 }
@@ -92,8 +92,9 @@ func (l *Local) Bridge(ctx context.Context, states <-chan fsm.Bridge) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	body, lines := io.Pipe()
-	go func() { // ends with ctx
-		for encoder := json.NewEncoder(lines); ; {
+	go func() { // The goroutine ends with ctx.
+		encoder := json.NewEncoder(lines)
+		for {
 			select {
 			case s := <-states:
 				_ = encoder.Encode(s) // fails when the request has ended
@@ -117,10 +118,10 @@ func (l *Local) Bridge(ctx context.Context, states <-chan fsm.Bridge) error {
 
 // postWithProgress sends a request and calls progress with each message of the daemon.
 func (l *Local) postWithProgress(ctx context.Context, path string, body any, timeout time.Duration, progress func(string)) error {
-	return l.do(ctx, http.MethodPost, path, body, timeout+grace, func(answer io.Reader) error { return readProgress(answer, progress) })
+	return l.sendRequest(ctx, http.MethodPost, path, body, timeout+timeoutMargin, func(answer io.Reader) error { return readProgress(answer, progress) })
 }
 
-// readProgress reads the answer of the daemon up to the line that ends it.
+// readProgress calls progress for each line of the daemon's answer, and returns the result in the last line.
 func readProgress(r io.Reader, progress func(string)) error {
 	lines := json.NewDecoder(r)
 	for {
@@ -142,8 +143,8 @@ func readProgress(r io.Reader, progress func(string)) error {
 	}
 }
 
-// explainLocal adds a hint to the error if the daemon at socket cannot be reached.
-func explainLocal(socket string, err error) error {
+// explainLocalError adds a remedy to the error if the daemon at socket cannot be reached.
+func explainLocalError(socket string, err error) error {
 	switch {
 	case errors.Is(err, errNoAnswer):
 		return remedy.Add(fmt.Errorf("the buoy daemon at %s hangs: %w", socket, err), "see its log (journalctl -u buoy)")

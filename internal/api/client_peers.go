@@ -27,12 +27,12 @@ type Peers struct {
 func NewPeers(dial Dialer) *Peers {
 	t := &http.Transport{
 		DialContext: func(ctx context.Context, _, hostport string) (net.Conn, error) {
-			// The transport lets a dial continue after its request. This timeout ends it, and before the
-			// request does, so that the error is the dialer's, which can name a firewall.
+			// The transport lets a dial continue after its request has ended, so the dial needs its own timeout. It is
+			// shorter than the request's, so that the caller gets the dialer's error, which can name a firewall.
 			ctx, cancel := context.WithTimeout(ctx, quickTimeout*3/4)
 			defer cancel()
 			host, _, _ := net.SplitHostPort(hostport)
-			packed, _ := hex.DecodeString(host) // the reverse of joinHost
+			packed, _ := hex.DecodeString(host) // the reverse of encodeHost
 			id, address, _ := strings.Cut(string(packed), "|")
 			return dial(ctx, address, id)
 		},
@@ -50,49 +50,52 @@ func (p *Peers) Close() { p.transport.CloseIdleConnections() }
 
 // Probe returns the identity and the raft state of the member.
 func (p *Peers) Probe(ctx context.Context, id, address string) (fsm.Contact, error) {
-	return get[fsm.Contact](ctx, p.member(id, address), "/peer/contact", quickTimeout)
+	return getJSON[fsm.Contact](ctx, p.newRemote(id, address), "/peer/contact", quickTimeout)
 }
 
 // Status returns the member's own view of the cluster.
 func (p *Peers) Status(ctx context.Context, id, address string) (view.Status, error) {
-	return get[view.Status](ctx, p.member(id, address), "/status", quickTimeout)
+	return getJSON[view.Status](ctx, p.newRemote(id, address), "/status", quickTimeout)
 }
 
 // Confirm asks the member to confirm that the leader in q is lost.
 func (p *Peers) Confirm(ctx context.Context, id, address string, q fsm.LostQuery) (fsm.LostAnswer, error) {
-	return post[fsm.LostAnswer](ctx, p.member(id, address), "/peer/confirm", q, quickTimeout)
+	return postJSON[fsm.LostAnswer](ctx, p.newRemote(id, address), "/peer/confirm", q, quickTimeout)
 }
 
 // Forward sends this node's report to the leader. The error is an *fsm.NotLeaderError if the member is not
 // the leader.
 func (p *Peers) Forward(ctx context.Context, id, address string, r fsm.Report) error {
-	return p.member(id, address).post(ctx, "/peer/report", r, reportTimeout+grace)
+	return p.newRemote(id, address).postAction(ctx, "/peer/report", r, reportTimeout+timeoutMargin)
 }
 
 // Join asks the leader to admit the node that c describes, within 45 s.
 func (p *Peers) Join(ctx context.Context, id, address string, c fsm.Contact) error {
-	c.Report.Checks = nil        // their output may be long, and is not needed here
-	if c.Report.Service != nil { // likewise its backends; without any Service the node would pass for an older build
+	// The output of the checks and the list of backends may be long, and are not needed here. Service itself stays, because
+	// a node without it would be taken for an older build.
+	c.Report.Checks = nil
+	if c.Report.Service != nil {
 		c.Report.Service = &fsm.Service{Overdue: true}
 	}
-	return p.member(id, address).post(ctx, "/peer/join", c, admitTimeout+grace)
+	return p.newRemote(id, address).postAction(ctx, "/peer/join", c, admitTimeout+timeoutMargin)
 }
 
 // IsMember asks the leader whether this node is still a member. The error is an *fsm.NotLeaderError if the
 // node at address is not the leader.
 func (p *Peers) IsMember(ctx context.Context, id, address string) (fsm.Membership, error) {
-	return get[fsm.Membership](ctx, p.member(id, address), "/peer/membership", reportTimeout+grace)
+	return getJSON[fsm.Membership](ctx, p.newRemote(id, address), "/peer/membership", reportTimeout+timeoutMargin)
 }
 
 // Do asks the leader to carry out r.
 func (p *Peers) Do(ctx context.Context, id, address string, r fsm.Request) (to string, err error) {
-	return p.member(id, address).request(ctx, "/peer", r, grace)
+	return p.newRemote(id, address).sendClusterRequest(ctx, "/peer", r, timeoutMargin)
 }
 
-func (p *Peers) member(id, address string) remote {
-	return remote{client: p.client, url: "http://" + joinHost(id, address), host: address, explain: func(err error) error { return err }}
+// newRemote returns the remote for the member id at address.
+func (p *Peers) newRemote(id, address string) remote {
+	return remote{client: p.client, url: "http://" + encodeHost(id, address), host: address, explain: func(err error) error { return err }}
 }
 
-// joinHost encodes the ID and the address as one host name. net/http reuses connections by host name, and
-// one that was opened for any member at an address must not be reused for a certain member.
-func joinHost(id, address string) string { return hex.EncodeToString([]byte(id + "|" + address)) }
+// encodeHost encodes the ID and the address as one host name. net/http reuses connections by host name, and a
+// connection that was opened for any member at an address must not be reused for a particular member.
+func encodeHost(id, address string) string { return hex.EncodeToString([]byte(id + "|" + address)) }

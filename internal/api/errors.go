@@ -13,8 +13,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
-// problem is an encoded error. The HTTP status determines the Go type or, in a stream, Code.
-type problem struct {
+// errorBody is an error as JSON. The HTTP status determines its Go type. In a stream, whose status is already sent, Code does.
+type errorBody struct {
 	Error         string `json:"error,omitempty"`
 	Code          int    `json:"code,omitempty"`
 	LeaderID      string `json:"leader_id,omitempty"`
@@ -26,9 +26,9 @@ type problem struct {
 	Member string          `json:"member,omitempty"`
 }
 
-// toProblem encodes err.
-func toProblem(err error) problem {
-	p := problem{Error: err.Error(), Code: http.StatusInternalServerError}
+// toErrorBody encodes err.
+func toErrorBody(err error) errorBody {
+	p := errorBody{Error: err.Error(), Code: http.StatusInternalServerError}
 	var notLeader *fsm.NotLeaderError
 	var refused *fsm.RefusedError
 	switch {
@@ -44,8 +44,8 @@ func toProblem(err error) problem {
 	return p
 }
 
-// toError returns an error of the same type as the one that toProblem has encoded.
-func (p problem) toError() error {
+// toError returns an error of the same type as the error that toErrorBody has encoded.
+func (p errorBody) toError() error {
 	switch p.Code {
 	case http.StatusMisdirectedRequest:
 		return &fsm.NotLeaderError{ID: p.LeaderID, Name: p.LeaderName, Address: p.LeaderAddress}
@@ -72,7 +72,7 @@ func (e *causedError) Unwrap() error { return e.cause }
 
 // writeError answers with err.
 func writeError(w http.ResponseWriter, err error) {
-	p := toProblem(err)
+	p := toErrorBody(err)
 	writeJSON(w, p.Code, p)
 }
 
@@ -81,15 +81,15 @@ func (r remote) readError(resp *http.Response) error {
 	if resp.StatusCode == http.StatusNotFound {
 		return fsm.Refusef("the member at %s runs an older release of buoy, which cannot do this: upgrade it first", resp.Request.Host)
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxProblem))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxErrorBody))
 	if err != nil {
 		return fmt.Errorf("read the answer: %w", err)
 	}
-	var p problem
+	var p errorBody
 	if json.Unmarshal(body, &p) != nil || p.Error == "" {
 		p.Error = strings.TrimSpace("unexpected answer " + resp.Status + ": " + string(body))
 	}
 	p.Code = resp.StatusCode
-	oneline.CleanFields(&p, r.clean)
+	oneline.CleanFields(&p, r.cleanText)
 	return p.toError()
 }

@@ -31,18 +31,18 @@ type reloadAnswer struct {
 	Changed []string `json:"changed"`
 }
 
-// progressLine is one line of the answer to POST /join and /leave: any number with Progress,
-// then exactly one with Done or with an error.
+// progressLine is one line of a streamed answer, such as the answer to POST /join. Any number of lines with Progress are
+// followed by exactly one line with Done or with an error.
 type progressLine struct {
 	Progress string `json:"progress,omitempty"`
 	Done     bool   `json:"done,omitempty"`
-	problem
+	errorBody
 }
 
 // LocalHandler serves the unix socket. The mode of the socket decides who may use it.
 func LocalHandler(v Viewer, a Admin) http.Handler {
 	mux := http.NewServeMux()
-	handleViewer(mux, v)
+	registerViewer(mux, v)
 	mux.HandleFunc("GET /leader", func(w http.ResponseWriter, _ *http.Request) {
 		leader, ok := v.View().Leader()
 		if !ok {
@@ -54,8 +54,8 @@ func LocalHandler(v Viewer, a Admin) http.Handler {
 	post := func(path string, h http.HandlerFunc) { mux.HandleFunc("POST "+path, h) }
 	post("/init", func(w http.ResponseWriter, r *http.Request) {
 		var req initRequest
-		if r.ContentLength == 0 || readJSON(w, r, maxSmall, &req) {
-			handle(initTimeout, func(ctx context.Context) (initAnswer, error) {
+		if r.ContentLength == 0 || readJSON(w, r, maxSmallBody, &req) {
+			newHandler(initTimeout, func(ctx context.Context) (initAnswer, error) {
 				notes, err := a.Init(ctx, req.TakeOver, req.Paused)
 				return initAnswer{notes}, err
 			})(w, r)
@@ -63,51 +63,55 @@ func LocalHandler(v Viewer, a Admin) http.Handler {
 	})
 	post("/join", func(w http.ResponseWriter, r *http.Request) {
 		var req joinRequest
-		if readJSON(w, r, maxSmall, &req) {
+		if readJSON(w, r, maxSmallBody, &req) {
 			streamProgress(w, r, localJoinTimeout, func(ctx context.Context, progress func(string)) error {
 				return a.Join(ctx, req.Address, req.Replace, progress)
 			})
 		}
 	})
 	post("/leave", func(w http.ResponseWriter, r *http.Request) { streamProgress(w, r, leaveTimeout, a.Leave) })
-	post("/reload", handle(reloadTimeout, func(ctx context.Context) (reloadAnswer, error) {
+	post("/reload", newHandler(reloadTimeout, func(ctx context.Context) (reloadAnswer, error) {
 		changed, err := a.Reload(ctx)
 		return reloadAnswer{changed}, err
 	}))
-	post("/bridge", func(w http.ResponseWriter, r *http.Request) { readBridge(w, r, a.SetBridge) })
-	handleRequests(a.Do, post)
-	handleNotifyTester(a, post)
-	handleInviter(a, post)
+	post("/bridge", func(w http.ResponseWriter, r *http.Request) { readBridgeStates(w, r, a.SetBridge) })
+	registerRequests(a.Do, post)
+	registerNotifyTester(a, post)
+	registerInviter(a, post)
 	return mux
 }
 
-// streamProgress runs do and sends each progress message as one line of JSON. It ends do when the client
+// streamProgress runs do and sends each progress message as one line of JSON. It cancels do when the client
 // disconnects.
 func streamProgress(w http.ResponseWriter, r *http.Request, timeout time.Duration, do func(context.Context, func(string)) error) {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	rc, lines := http.NewResponseController(w), json.NewEncoder(w)
+	rc := http.NewResponseController(w)
+	lines := json.NewEncoder(w)
 	send := func(l progressLine) {
 		_ = lines.Encode(l) // if the client has disconnected, ctx ends do
 		_ = rc.Flush()
 	}
 	if err := do(ctx, func(s string) { send(progressLine{Progress: s}) }); err != nil {
-		send(progressLine{problem: toProblem(err)})
+		send(progressLine{errorBody: toErrorBody(err)})
 		return
 	}
 	send(progressLine{Done: true})
 }
 
-// readBridge passes on the states that the bridge sends, one on each line. The bridge has ended when its connection has.
-func readBridge(w http.ResponseWriter, r *http.Request, set func(*fsm.Bridge)) {
+// readBridgeStates calls set with each state that the bridge sends, one on each line. When the connection ends, the bridge
+// has ended, and set is called with nil.
+func readBridgeStates(w http.ResponseWriter, r *http.Request, set func(*fsm.Bridge)) {
 	rc := http.NewResponseController(w)
 	_ = rc.SetReadDeadline(time.Time{}) // fails only in tests without a connection
-	ctx, cancel := untilShutdown(r)
+	ctx, cancel := withShutdownCancel(r)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { _ = rc.SetReadDeadline(time.Unix(1, 0)) })()
+	stop := context.AfterFunc(ctx, func() { _ = rc.SetReadDeadline(time.Unix(1, 0)) }) // interrupts the read
+	defer stop()
 	defer set(nil)
-	for lines := json.NewDecoder(r.Body); ; {
+	lines := json.NewDecoder(r.Body)
+	for {
 		var b fsm.Bridge
 		if lines.Decode(&b) != nil {
 			panic(http.ErrAbortHandler) // nobody waits for an answer, and the server would delay the end by half a second
@@ -126,10 +130,11 @@ func readBridge(w http.ResponseWriter, r *http.Request, set func(*fsm.Bridge)) {
 //	GET /master   200 on the confirmed holder of the address, else 503
 //	GET /healthz  200 while the daemon's loop runs, else 503
 func PublicHandler(v Viewer) http.Handler {
-	mux, watcher := http.NewServeMux(), newWatcher(v)
-	handleViewer(mux, v)
-	mux.HandleFunc("GET /{$}", watcher.page)
-	mux.HandleFunc("GET /events", watcher.events)
+	mux := http.NewServeMux()
+	cache := newStatusCache(v)
+	registerViewer(mux, v)
+	mux.HandleFunc("GET /{$}", cache.servePage)
+	mux.HandleFunc("GET /events", cache.serveEvents)
 	mux.HandleFunc("GET /leader", func(w http.ResponseWriter, _ *http.Request) {
 		leader, ok := v.View().Leader()
 		writeText(w, ok, leader.ID, "no leader is known")
@@ -143,8 +148,8 @@ func PublicHandler(v Viewer) http.Handler {
 	return mux
 }
 
-// handleViewer registers the requests that LocalHandler and PublicHandler have in common.
-func handleViewer(mux *http.ServeMux, v Viewer) {
+// registerViewer registers the routes that LocalHandler and PublicHandler have in common.
+func registerViewer(mux *http.ServeMux, v Viewer) {
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, http.StatusOK, v.Status(r.Context()))
 	})
@@ -153,7 +158,7 @@ func handleViewer(mux *http.ServeMux, v Viewer) {
 	})
 }
 
-// writeText answers 200 with yes if ok, else 503 with no.
+// writeText answers in plain text: with 200 and the text yes if ok is true, and otherwise with 503 and the text no.
 func writeText(w http.ResponseWriter, ok bool, yes, no string) {
 	status, text := http.StatusOK, yes
 	if !ok {

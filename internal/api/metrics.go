@@ -37,15 +37,15 @@ func stageDurations(s fsm.Stages) map[string]time.Duration {
 	return map[string]time.Duration{"detect": s.Detect, "elect": s.Elect, "bridge": s.Bridge, "claim": s.Claim, "confirm": s.Confirm}
 }
 
-// buckets range from a fast election to a cloud that is slow to confirm, in seconds.
-var buckets = []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60}
+// durationBuckets are the histograms' buckets in seconds. They range from a fast election to a cloud that is slow to confirm.
+var durationBuckets = []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60}
 
 // Metrics exports to Prometheus the events since this process started and the node's present state. Each event
 // is counted by one node only: a move by the new holder, a claim by the node that made it.
 type Metrics struct {
 	registry *prometheus.Registry
-	// own registers buoy's own metrics in registry, with the names of cluster and node as labels.
-	own prometheus.Registerer
+	// registerer registers buoy's own metrics in registry, with the names of cluster and node as labels.
+	registerer prometheus.Registerer
 
 	moves         *prometheus.CounterVec
 	claims        *prometheus.CounterVec
@@ -54,21 +54,21 @@ type Metrics struct {
 	claimDuration prometheus.Observer
 }
 
-// NewMetrics returns the metrics of a node. Buoy's own ones have the names of cluster and node as labels, so
+// NewMetrics returns the metrics of a node. Buoy's own metrics have the names of cluster and node as labels, so
 // that rules for a whole cluster do not depend on the scraper's configuration.
 func NewMetrics(cluster, node string) *Metrics {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m := &Metrics{
-		registry: registry,
-		own:      prometheus.WrapRegistererWith(prometheus.Labels{"cluster": cluster, "node": node}, registry),
+		registry:   registry,
+		registerer: prometheus.WrapRegistererWith(prometheus.Labels{"cluster": cluster, "node": node}, registry),
 	}
-	m.moves = m.counter("transitions_total", "Moves of a floating IP to this node, by reason.", "reason")
-	m.claims = m.counter("claims_total", "Claims of floating IPs that this node made as the leader, by outcome.", "outcome")
-	m.failovers = m.histogram("failover_duration_seconds", "Time from a fault until the cloud confirmed the floating IP here.").WithLabelValues()
-	m.stages = m.histogram("failover_stage_duration_seconds", "Time that each stage of a failover to this node took.", "stage")
-	m.claimDuration = m.histogram("claim_duration_seconds", "Duration of claims with the outcome moved, until the cloud confirmed them.").WithLabelValues()
-	// All series begin at 0, because Prometheus does not see the first increase of one that begins at 1.
+	m.moves = m.registerCounter("transitions_total", "Moves of a floating IP to this node, by reason.", "reason")
+	m.claims = m.registerCounter("claims_total", "Claims of floating IPs that this node made as the leader, by outcome.", "outcome")
+	m.failovers = m.registerHistogram("failover_duration_seconds", "Time from a fault until the cloud confirmed the floating IP here.").WithLabelValues()
+	m.stages = m.registerHistogram("failover_stage_duration_seconds", "Time that each stage of a failover to this node took.", "stage")
+	m.claimDuration = m.registerHistogram("claim_duration_seconds", "Duration of claims with the outcome moved, until the cloud confirmed them.").WithLabelValues()
+	// All series begin at 0, because Prometheus does not see the first increase of a series that begins at 1.
 	for code := range fsm.Moves {
 		m.moves.WithLabelValues(string(code))
 	}
@@ -82,19 +82,19 @@ func NewMetrics(cluster, node string) *Metrics {
 	return m
 }
 
-func (m *Metrics) counter(name, help string, labels ...string) *prometheus.CounterVec {
+func (m *Metrics) registerCounter(name, help string, labels ...string) *prometheus.CounterVec {
 	c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "buoy_" + name, Help: help}, labels)
-	m.own.MustRegister(c)
+	m.registerer.MustRegister(c)
 	return c
 }
 
-func (m *Metrics) histogram(name, help string, labels ...string) *prometheus.HistogramVec {
-	h := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "buoy_" + name, Help: help, Buckets: buckets}, labels)
-	m.own.MustRegister(h)
+func (m *Metrics) registerHistogram(name, help string, labels ...string) *prometheus.HistogramVec {
+	h := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "buoy_" + name, Help: help, Buckets: durationBuckets}, labels)
+	m.registerer.MustRegister(h)
 	return h
 }
 
-// Notify counts e if it is a move. Only this node gets the event.
+// Notify counts e if it is a move, and records the stages of a failover. Only the new holder gets the event of a move.
 func (m *Metrics) Notify(e fsm.Event) {
 	if e.Kind != fsm.EventMoved {
 		return
@@ -117,30 +117,31 @@ func (m *Metrics) CountClaim(o ClaimOutcome, took time.Duration) {
 	}
 }
 
-// Quota adds the requests that the cloud's API grants: how many are left of how many an hour. read returns
-// false while that is not known. Quota may be called once.
+// Quota adds the metrics of the cloud API's hourly limit and of the requests that are left. read reports known as false
+// until the cloud has named them. Quota may be called once.
 func (m *Metrics) Quota(read func() (left, limit int, known bool)) {
-	m.own.MustRegister(collector(func(s sink) {
+	m.registerer.MustRegister(collector(func(s metricWriter) {
 		if left, limit, known := read(); known {
-			s.set("api_requests_remaining", "API requests that the token has left in this hour, according to the cloud's last answer.", float64(left))
-			s.set("api_requests_limit", "API requests that the cloud allows the token in an hour.", float64(limit))
+			s.writeGauge("api_requests_remaining", "API requests that the token has left in this hour, according to the cloud's last answer.", float64(left))
+			s.writeGauge("api_requests_limit", "API requests that the cloud allows the token in an hour.", float64(limit))
 		}
 	}))
 }
 
-// Bridge adds how much the bridge on this machine was used. read returns nil while none runs. Bridge may be called once.
+// Bridge adds the metrics of how much the bridge on this machine was used. read returns nil while no bridge runs. Bridge
+// may be called once.
 func (m *Metrics) Bridge(read func() *fsm.Bridge) {
-	m.own.MustRegister(collector(func(s sink) {
+	m.registerer.MustRegister(collector(func(s metricWriter) {
 		if b := read(); b != nil {
-			s.count("bridge_switched_on_total", "Times that the bridge on this machine was switched on, since it was started.", float64(b.Times))
-			s.count("bridge_on_seconds_total", "Time that the bridge on this machine was on, since it was started.", b.Lasted.Seconds())
+			s.writeCounter("bridge_switched_on_total", "Times that the bridge on this machine was switched on, since it was started.", float64(b.Times))
+			s.writeCounter("bridge_on_seconds_total", "Time that the bridge on this machine was on, since it was started.", b.Lasted.Seconds())
 		}
 	}))
 }
 
 // Handler serves GET /metrics, with the node's own view from v. It may be called once.
 func (m *Metrics) Handler(v Viewer) http.Handler {
-	m.own.MustRegister(collector(func(s sink) { s.view(v.View()) }))
+	m.registerer.MustRegister(collector(func(s metricWriter) { s.writeView(v.View()) }))
 	// An error in one metric must not hide the others.
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 }

@@ -9,34 +9,34 @@ import (
 )
 
 const (
-	alertTestTimeout = 15 * time.Second // more than one attempt to send an alert takes
-	hookTestTimeout  = 15 * time.Minute // a hook may run for 5 min, and another one first
+	alertTestTimeout = 15 * time.Second // longer than one attempt to send an alert
+	hookTestTimeout  = 15 * time.Minute // a hook may run for 5 min, and may have to wait for another hook
 )
 
 // NotifyTester tests this node's alerts and hooks at an operator's request, and reports each result in words.
 type NotifyTester interface {
 	// TestAlerts sends an alert to each target.
 	TestAlerts(ctx context.Context, report func(string)) error
-	// TestHooks runs the hooks for state. Without run it only reports which programs these are.
+	// TestHooks runs the hooks for state. If run is false, it only reports which programs would run.
 	TestHooks(ctx context.Context, state fsm.VRRP, run bool, report func(string)) error
 }
 
-// hookTest is the body of POST /hook/test.
-type hookTest struct {
+// hookTestRequest is the body of POST /hook/test.
+type hookTestRequest struct {
 	State fsm.VRRP `json:"state"`
 	Run   bool     `json:"run"`
 }
 
-// handleNotifyTester registers the requests to t.
-func handleNotifyTester(t NotifyTester, post func(path string, h http.HandlerFunc)) {
+// registerNotifyTester registers the routes that t serves.
+func registerNotifyTester(t NotifyTester, post func(path string, h http.HandlerFunc)) {
 	post("/alert/test", func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := untilShutdown(r) // a mail server may hang
+		ctx, cancel := withShutdownCancel(r) // a mail server may hang
 		defer cancel()
 		streamProgress(w, r.WithContext(ctx), alertTestTimeout, t.TestAlerts)
 	})
 	post("/hook/test", func(w http.ResponseWriter, r *http.Request) {
-		var req hookTest
-		if readJSON(w, r, maxSmall, &req) {
+		var req hookTestRequest
+		if readJSON(w, r, maxSmallBody, &req) {
 			streamProgress(w, r, hookTestTimeout, func(ctx context.Context, report func(string)) error {
 				return t.TestHooks(ctx, req.State, req.Run, report)
 			})
@@ -49,8 +49,8 @@ func (l *Local) TestAlerts(ctx context.Context, report func(string)) error {
 	return l.postWithProgress(ctx, "/alert/test", nil, alertTestTimeout, report)
 }
 
-// TestHooks has the daemon run the hooks for state, and reports the result of each. Without run it only reports which
-// programs these are.
+// TestHooks has the daemon run the hooks for state, and reports the result of each hook. If run is false, it only reports
+// which programs would run.
 func (l *Local) TestHooks(ctx context.Context, state fsm.VRRP, run bool, report func(string)) error {
-	return l.postWithProgress(ctx, "/hook/test", hookTest{state, run}, hookTestTimeout, report)
+	return l.postWithProgress(ctx, "/hook/test", hookTestRequest{state, run}, hookTestTimeout, report)
 }

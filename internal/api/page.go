@@ -25,27 +25,33 @@ var (
 	pageJS string
 
 	pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-		"style":  func() template.HTML { return template.HTML("<style>" + pageCSS + "</style>") },
-		"script": func() template.HTML { return template.HTML("<script>" + pageJS + "</script>") },
-		"ago":    view.Ago, "duration": view.FormatMillis,
-		"clock":   func(t time.Time) string { return t.Local().Format(time.DateTime) },
-		"verdict": view.HealthLabel, "whole": whole, "commands": markCommands, "failed": listFailedChecks,
-		"age": func(now, t time.Time) int { return int(max(now.Sub(t), 0).Seconds()) },
+		"style":    func() template.HTML { return template.HTML("<style>" + pageCSS + "</style>") },
+		"script":   func() template.HTML { return template.HTML("<script>" + pageJS + "</script>") },
+		"ago":      view.Ago,
+		"duration": view.FormatMillis,
+		"clock":    func(t time.Time) string { return t.Local().Format(time.DateTime) },
+		"verdict":  view.HealthLabel,
+		"whole":    keepWordsWhole,
+		"commands": markCommands,
+		"failed":   listFailedChecks,
+		"age":      func(now, t time.Time) int { return int(max(now.Sub(t), 0).Seconds()) },
 	}).Parse(pageHTML))
 
 	// pagePolicy allows only the page's own style and script.
-	pagePolicy = "default-src 'none'; style-src " + hashOf(pageCSS) + "; script-src " + hashOf(pageJS) +
+	pagePolicy = "default-src 'none'; style-src " + formatPolicyHash(pageCSS) + "; script-src " + formatPolicyHash(pageJS) +
 		"; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 )
 
 var hyphenated = regexp.MustCompile(`\S+-\S+`)
 
-// whole returns text with an element around each word that has a hyphen. Browsers would break a name there.
-func whole(text string) template.HTML {
+// keepWordsWhole returns text as HTML, with a span around each word that has a hyphen. Browsers would otherwise break a
+// name at the hyphen.
+func keepWordsWhole(text string) template.HTML {
 	return template.HTML(hyphenated.ReplaceAllString(template.HTMLEscapeString(text), "<span>$0</span>"))
 }
 
-func hashOf(source string) string {
+// formatPolicyHash returns the hash by which a Content-Security-Policy allows the inline style or script source.
+func formatPolicyHash(source string) string {
 	sum := sha256.Sum256([]byte(source))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
@@ -53,10 +59,10 @@ func hashOf(source string) string {
 // maxMoves is how many past moves the page shows; /history has them all.
 const maxMoves = 6
 
-// page serves GET /, the status page.
-func (c *watcher) page(w http.ResponseWriter, r *http.Request) {
+// servePage serves GET /, the status page.
+func (c *statusCache) servePage(w http.ResponseWriter, r *http.Request) {
 	var body bytes.Buffer
-	s := c.current(r.Context())
+	s := c.currentSnapshot(r.Context())
 	moves := slices.Clone(s.history[max(0, len(s.history)-maxMoves):])
 	slices.Reverse(moves)
 	if err := pageTemplate.Execute(&body, page{s, moves}); err != nil {

@@ -40,7 +40,8 @@ func (p page) Listed() bool {
 	return aboutClients || len(p.Addresses) > 1 || p.Raft.Leader == "" && !p.Electing()
 }
 
-// WithoutHolder reports whether no machine has the addresses, whatever the log says. On an own network only a leader has them.
+// WithoutHolder reports whether no machine has the addresses, whatever the log says. That is so on the members' own network
+// while there is no leader, because only the leader holds addresses there.
 func (p page) WithoutHolder() bool {
 	return p.OnOwnNetwork() && p.Raft.Leader == "" && !p.Electing() && p.Others == nil
 }
@@ -65,7 +66,7 @@ func (p page) Holds(m view.Member) bool {
 	return slices.ContainsFunc(p.Addresses, func(ip view.Address) bool { return ip.Holder == m.ID })
 }
 
-// Sorted returns the members, those that have an address first.
+// Sorted returns the members, with the holders of addresses first.
 func (p page) Sorted() []view.Member {
 	holders := slices.DeleteFunc(slices.Clone(p.Members), func(m view.Member) bool { return !p.Holds(m) })
 	return append(holders, slices.DeleteFunc(slices.Clone(p.Members), p.Holds)...)
@@ -83,18 +84,19 @@ type pageFinding struct {
 	Steps  []view.RemedyPart // the lines below that sentence
 }
 
-// Findings returns the problems, the worst first.
+// Findings returns the problems as the page shows them, the worst first.
 func (p page) Findings() (found []pageFinding) {
 	for _, f := range p.Problems {
 		sentence, lines, _ := strings.Cut(f.Remedy, "\n")
 		shown := pageFinding{Finding: f, Advice: markCommands(sentence)}
 		for line := range strings.Lines(lines) {
 			step, isComment := strings.CutPrefix(strings.TrimSpace(line), "# ")
-			// Only Status.Recover has a command on each line. Any other line has come with a name or an error.
+			// Only the remedy of Status.Recover has a command on each line. In any other remedy, a further line comes
+			// from a name or an error, and must not look like a command.
 			shown.Steps = append(shown.Steps, view.RemedyPart{Text: step, IsCommand: f.Code == view.NoLeader && !isComment})
 		}
 		if strings.Contains(f.Text, f.Details) {
-			shown.Details = "" // The fold would only repeat the fact.
+			shown.Details = "" // The collapsed details would only repeat the fact.
 		}
 		found = append(found, shown)
 	}
@@ -106,7 +108,8 @@ func markCommands(sentence string) []view.RemedyPart {
 	return view.Finding{Remedy: sentence}.RemedyParts()
 }
 
-// listFailedChecks returns the checks of m whose output belongs behind a fold.
+// listFailedChecks returns the failed checks of m that have output, which the page shows collapsed. A member that was shut
+// down has none.
 func listFailedChecks(m view.Member) []view.Check {
 	return slices.DeleteFunc(slices.Clone(m.Checks), func(c view.Check) bool { return c.OK || c.Output == "" || m.Off })
 }
@@ -124,13 +127,14 @@ type serviceCell struct {
 
 var abilityWords = map[fsm.Ability]string{fsm.AbilityServes: "serves", fsm.AbilityBackup: "backup servers only", fsm.AbilityCannot: "cannot"}
 
-// ServiceRows returns whether clients reach each balancer, if that is known of any, and then the backends in use.
+// ServiceRows returns a row that says whether clients reach each balancer, and then a row for each backend in use. The first
+// row is left out if the reachability of no balancer is known.
 func (p page) ServiceRows() (rows []serviceRow) {
 	balancers := p.Balancers()
 	if slices.ContainsFunc(balancers, func(m view.Member) bool { return m.PubliclyReachable != nil }) {
 		row := serviceRow{Name: "clients reach it"}
 		for _, m := range balancers {
-			row.Cells = append(row.Cells, describeReach(m))
+			row.Cells = append(row.Cells, describeReachability(m))
 		}
 		rows = append(rows, row)
 	}
@@ -148,8 +152,8 @@ func (p page) ServiceRows() (rows []serviceRow) {
 	return rows
 }
 
-// describeReach returns the cell that says whether clients would reach m.
-func describeReach(m view.Member) serviceCell {
+// describeReachability returns the cell that says whether clients would reach m.
+func describeReachability(m view.Member) serviceCell {
 	switch {
 	case m.PubliclyReachable == nil:
 		return serviceCell{fsm.AbilityUnknown, "unknown"}

@@ -17,34 +17,34 @@ func PeerHandler(p Peer, v Viewer, caller Caller) http.Handler {
 	mux.HandleFunc("GET /peer/contact", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusOK, p.Contact())
 	})
-	mux.HandleFunc("POST /peer/join", handleBody(maxJoin, admitTimeout, func(ctx context.Context, c fsm.Contact) (empty, error) {
+	mux.HandleFunc("POST /peer/join", newBodyHandler(maxJoinBody, admitTimeout, func(ctx context.Context, c fsm.Contact) (empty, error) {
 		if id, _ := caller(ctx); c.ID != id {
 			return empty{}, fsm.Refusef("node %q cannot ask to join as %q", id, c.ID)
 		}
 		return empty{}, p.Admit(ctx, c)
 	}))
-	mux.HandleFunc("GET /peer/membership", handle(reportTimeout, func(ctx context.Context) (fsm.Membership, error) {
+	mux.HandleFunc("GET /peer/membership", newHandler(reportTimeout, func(ctx context.Context) (fsm.Membership, error) {
 		id, _ := caller(ctx)
 		return p.IsMember(ctx, id)
 	}))
-	post := func(path string, h http.HandlerFunc) { mux.HandleFunc("POST /peer"+path, membersOnly(caller, h)) }
-	post("/confirm", handleBody(maxSmall, confirmTimeout, func(ctx context.Context, q fsm.LostQuery) (fsm.LostAnswer, error) {
+	post := func(path string, h http.HandlerFunc) { mux.HandleFunc("POST /peer"+path, requireMember(caller, h)) }
+	post("/confirm", newBodyHandler(maxSmallBody, confirmTimeout, func(ctx context.Context, q fsm.LostQuery) (fsm.LostAnswer, error) {
 		return p.Confirm(ctx, q), nil
 	}))
-	post("/report", handleBody(maxReport, reportTimeout, func(ctx context.Context, report fsm.Report) (empty, error) {
+	post("/report", newBodyHandler(maxReportBody, reportTimeout, func(ctx context.Context, report fsm.Report) (empty, error) {
 		if id, _ := caller(ctx); report.Member != id {
 			return empty{}, fsm.Refusef("node %q cannot report for %q", id, report.Member)
 		}
 		return empty{}, p.Receive(ctx, report)
 	}))
-	// Leaders of older builds ask this before they move an address to the member.
-	post("/selftest", handleAction(selfTestTimeout, p.SelfTest))
-	handleRequests(p.Do, post)
+	// Leaders of older builds request a self-test before they move an address to the member.
+	post("/selftest", newActionHandler(selfTestTimeout, p.SelfTest))
+	registerRequests(p.Do, post)
 	return mux
 }
 
-// membersOnly refuses callers that are not in the raft configuration.
-func membersOnly(caller Caller, next http.HandlerFunc) http.HandlerFunc {
+// requireMember returns a handler that refuses callers that are not in the raft configuration, and otherwise calls next.
+func requireMember(caller Caller, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		id, member := caller(r.Context())
 		if !member {

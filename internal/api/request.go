@@ -8,23 +8,23 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// doer carries out an operator's request that concerns the whole cluster, or sends it to the leader. to is the member
+// requestFunc carries out an operator's request that concerns the whole cluster, or sends it to the leader. to is the member
 // that takes over after a transfer.
-type doer func(ctx context.Context, r fsm.Request) (to string, err error)
+type requestFunc func(ctx context.Context, r fsm.Request) (to string, err error)
 
 // doAnswer is the answer to an operator's request.
 type doAnswer struct {
 	To string `json:"to,omitempty"`
 }
 
-// handleRequests registers a route for each kind of request, which both operators and members may send.
-func handleRequests(do doer, post func(path string, h http.HandlerFunc)) {
+// registerRequests registers a route for each kind of fsm.Request. Both operators and members may send these requests.
+func registerRequests(do requestFunc, post func(path string, h http.HandlerFunc)) {
 	for kind, limit := range fsm.RequestLimits {
 		post("/"+string(kind), func(w http.ResponseWriter, r *http.Request) {
 			var req fsm.Request
-			if kind == fsm.RequestResume || readJSON(w, r, maxSmall, &req) { // older builds resume without a body
+			if kind == fsm.RequestResume || readJSON(w, r, maxSmallBody, &req) { // older builds resume without a body
 				req.Kind = kind
-				handle(limit, func(ctx context.Context) (doAnswer, error) {
+				newHandler(limit, func(ctx context.Context) (doAnswer, error) {
 					to, err := do(ctx, req)
 					return doAnswer{to}, err
 				})(w, r)
@@ -33,8 +33,8 @@ func handleRequests(do doer, post func(path string, h http.HandlerFunc)) {
 	}
 }
 
-// request sends q to a node, whose routes begin with prefix, and waits grace longer than that works on it.
-func (r remote) request(ctx context.Context, prefix string, q fsm.Request, grace time.Duration) (to string, err error) {
-	answer, err := post[doAnswer](ctx, r, prefix+"/"+string(q.Kind), q, fsm.RequestLimits[q.Kind]+grace)
+// sendClusterRequest sends q to the node, whose routes begin with prefix. It waits for the time limit of q plus margin.
+func (r remote) sendClusterRequest(ctx context.Context, prefix string, q fsm.Request, margin time.Duration) (to string, err error) {
+	answer, err := postJSON[doAnswer](ctx, r, prefix+"/"+string(q.Kind), q, fsm.RequestLimits[q.Kind]+margin)
 	return answer.To, err
 }

@@ -16,16 +16,16 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// The limits of a request.
+// The limits of a request, in time and in bytes.
 const (
 	readHeaderTimeout = 2 * time.Second
 	readTimeout       = 3 * time.Second  // of headers and body together
 	idleTimeout       = 90 * time.Second // longer than a client keeps its connection
 	maxHeader         = 8 << 10
-	maxJoin           = 8 << 10
-	maxReport         = 64 << 10
-	maxSmall          = 1 << 10 // a name or an address
-	maxProblem        = 16 << 10
+	maxJoinBody       = 8 << 10
+	maxReportBody     = 64 << 10
+	maxSmallBody      = 1 << 10 // a name or an address
+	maxErrorBody      = 16 << 10
 	maxAnswer         = 4 << 20
 )
 
@@ -34,12 +34,12 @@ const (
 const (
 	reportTimeout    = 2 * time.Second
 	selfTestTimeout  = 2 * time.Second
-	confirmTimeout   = time.Second // a few probes of a leader: see cluster
+	confirmTimeout   = time.Second // enough for the few probes of the leader that package cluster makes
 	admitTimeout     = 45 * time.Second
 	initTimeout      = 30 * time.Second // the cloud may be slow to name the holders
 	localJoinTimeout = 2 * time.Minute
 	leaveTimeout     = 75 * time.Second
-	reloadTimeout    = 10 * time.Second // files on a busy disk
+	reloadTimeout    = 10 * time.Second // the files may be on a busy disk
 )
 
 // Viewer returns the state of the cluster. Its methods are called concurrently and return soon.
@@ -62,8 +62,8 @@ type Admin interface {
 	// takes over after a transfer.
 	Do(ctx context.Context, r fsm.Request) (to string, err error)
 	// Init makes this node the first member of a new cluster. Unless takeOver is set, it is refused if another cluster
-	// has one of the floating IPs. notes say what it has found out about their holders. With paused the cluster begins
-	// with a pause, before its first write to the cloud.
+	// has one of the floating IPs. notes say what Init has found out about the holders of the floating IPs. With paused
+	// the cluster begins with a pause, before its first write to the cloud.
 	Init(ctx context.Context, takeOver, paused bool) (notes []string, err error)
 	// Join makes this node a voting member of the cluster to which address belongs, and calls progress
 	// with one line for each step. With replace it takes the place of the member of its name, whose data
@@ -74,7 +74,7 @@ type Admin interface {
 	// Reload applies the configuration on disk and returns the changes. If it is refused, nothing changes
 	// and the error is an *fsm.RefusedError.
 	Reload(ctx context.Context) (changed []string, err error)
-	// SetBridge takes the state of the bridge on this machine; nil if it has ended.
+	// SetBridge records the state of the bridge on this machine. b is nil if the bridge has ended.
 	SetBridge(b *fsm.Bridge)
 }
 
@@ -83,11 +83,11 @@ type Peer interface {
 	Contact() fsm.Contact
 	// Do carries out an operator's request; only the leader can.
 	Do(ctx context.Context, r fsm.Request) (to string, err error)
-	// Confirm checks whether the leader in q is lost from here too.
+	// Confirm probes the leader in q, and answers whether this node has lost it too.
 	Confirm(ctx context.Context, q fsm.LostQuery) fsm.LostAnswer
 	// Receive writes a member's health report to the log; only the leader can.
 	Receive(ctx context.Context, r fsm.Report) error
-	// SelfTest asks the provider whether this node could claim.
+	// SelfTest runs the provider's self-test, which shows whether this node could claim.
 	SelfTest(ctx context.Context) error
 	// Admit adds a joining node to the cluster; only the leader can.
 	Admit(ctx context.Context, c fsm.Contact) error
@@ -124,38 +124,41 @@ func NewServer(h http.Handler, logger hclog.Logger) *http.Server {
 // stoppingKey is the key of a context that ends when the server of a request shuts down.
 type stoppingKey struct{}
 
-// untilShutdown returns the context of r, which also ends when its server shuts down: that waits for all requests. It is
-// for those that last as long as their client.
-func untilShutdown(r *http.Request) (context.Context, context.CancelFunc) {
+// withShutdownCancel returns a context that ends with r, and also when the server of r shuts down. A request that lasts as
+// long as its client needs this context, because the shutdown waits for all requests.
+func withShutdownCancel(r *http.Request) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(r.Context())
 	stopping, ok := ctx.Value(stoppingKey{}).(context.Context)
 	if !ok {
 		return ctx, cancel
 	}
-	forget := context.AfterFunc(stopping, cancel)
-	return ctx, func() { forget(); cancel() }
+	stop := context.AfterFunc(stopping, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // empty is the answer {} of a request without a result.
 type empty struct{}
 
-// handleBody is like handle, for requests with a body of type T, at most limit bytes.
-func handleBody[T, R any](limit int64, timeout time.Duration, do func(context.Context, T) (R, error)) http.HandlerFunc {
+// newBodyHandler is like newHandler, for requests with a JSON body of type T that has at most limit bytes.
+func newBodyHandler[T, R any](limit int64, timeout time.Duration, do func(context.Context, T) (R, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var body T
 		if readJSON(w, r, limit, &body) {
-			handle(timeout, func(ctx context.Context) (R, error) { return do(ctx, body) })(w, r)
+			newHandler(timeout, func(ctx context.Context) (R, error) { return do(ctx, body) })(w, r)
 		}
 	}
 }
 
-// handleAction is like handle, for requests without a result.
-func handleAction(timeout time.Duration, do func(context.Context) error) http.HandlerFunc {
-	return handle(timeout, func(ctx context.Context) (empty, error) { return empty{}, do(ctx) })
+// newActionHandler is like newHandler, for requests without a result.
+func newActionHandler(timeout time.Duration, do func(context.Context) error) http.HandlerFunc {
+	return newHandler(timeout, func(ctx context.Context) (empty, error) { return empty{}, do(ctx) })
 }
 
-// handle returns a handler that answers with the result of do, or with its error. timeout bounds do.
-func handle[R any](timeout time.Duration, do func(context.Context) (R, error)) http.HandlerFunc {
+// newHandler returns a handler that answers with the result of do, or with its error. timeout bounds do.
+func newHandler[R any](timeout time.Duration, do func(context.Context) (R, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()
@@ -176,9 +179,9 @@ func readJSON(w http.ResponseWriter, r *http.Request, limit int64, v any) bool {
 		oneline.CleanFields(v, oneline.Clean)
 		return true
 	}
-	p := problem{Error: "the request is not the JSON expected: " + err.Error(), Code: http.StatusBadRequest}
+	p := errorBody{Error: "the request is not the JSON expected: " + err.Error(), Code: http.StatusBadRequest}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		p = problem{Error: fmt.Sprintf("the request is larger than %d bytes", limit), Code: http.StatusRequestEntityTooLarge}
+		p = errorBody{Error: fmt.Sprintf("the request is larger than %d bytes", limit), Code: http.StatusRequestEntityTooLarge}
 	}
 	writeJSON(w, p.Code, p)
 	return false

@@ -24,7 +24,7 @@ func (a *awaited) AfterFunc(func()) (stop func() bool) {
 func TestRequestsLeaveNothing(t *testing.T) {
 	stopping := &awaited{Context: t.Context()}
 	r := httptest.NewRequestWithContext(context.WithValue(t.Context(), stoppingKey{}, stopping), http.MethodPost, "/bridge", nil)
-	_, cancel := untilShutdown(r)
+	_, cancel := withShutdownCancel(r)
 	if stopping.by != 1 {
 		t.Errorf("the end of the server does not end the request")
 	}

@@ -37,7 +37,7 @@ func TestTextsOfPeersStayText(t *testing.T) {
 	body, _ := json.Marshal(report)
 	var got fsm.Report
 	request := httptest.NewRequest(http.MethodPost, "/peer/report", strings.NewReader(string(body)))
-	if !readJSON(httptest.NewRecorder(), request, maxReport, &got) || got.Checks[0].Output != want {
+	if !readJSON(httptest.NewRecorder(), request, maxReportBody, &got) || got.Checks[0].Output != want {
 		t.Errorf("a request: %#v", got)
 	}
 }
