@@ -15,20 +15,20 @@ import (
 type Alerts struct {
 	log hclog.Logger
 
-	// wake has room for one value: queue has changed.
+	// wake tells Run that queue has changed. It has room for one value.
 	wake         chan struct{}
 	mu           sync.Mutex
 	queue        alertQueue
 	destinations []*destination // only Run changes them
 
-	// next has room for one value, which replaces destinations.
-	next chan []*destination
+	// replacements passes the new destinations from Replace to Run. It has room for one value.
+	replacements chan []*destination
 }
 
-// NewAlerts reads entries: alert URLs, and file:PATH for files with one URL a line, which only the
-// daemon's user may read. The error is an *Error.
+// NewAlerts returns the Alerts for the entries of the configuration. An entry is an alert URL, or file:PATH for a file with
+// one URL a line, which only the daemon's user may read. The error is an *Error.
 func NewAlerts(entries []string, log hclog.Logger) (*Alerts, error) {
-	targets, err := load(entries)
+	targets, err := loadTargets(entries)
 	if err != nil {
 		return nil, err
 	}
@@ -36,21 +36,21 @@ func NewAlerts(entries []string, log hclog.Logger) (*Alerts, error) {
 }
 
 func newAlerts(targets []urlTarget, log hclog.Logger) *Alerts {
-	a := &Alerts{log: log, queue: alertQueue{}, wake: make(chan struct{}, 1), next: make(chan []*destination, 1)}
+	a := &Alerts{log: log, queue: alertQueue{}, wake: make(chan struct{}, 1), replacements: make(chan []*destination, 1)}
 	for _, t := range targets {
-		a.destinations = append(a.destinations, &destination{urlTarget: t, log: log.With("target", t.name()), wake: make(chan struct{}, 1)})
+		a.destinations = append(a.destinations, &destination{urlTarget: t, log: log.With("target", t.displayName()), wake: make(chan struct{}, 1)})
 	}
 	return a
 }
 
-// Replace replaces the destinations by those of next, which must not run. No alert is lost: destinations
-// that are in both go on, and the new ones get what still waits for the removed ones.
+// Replace switches to the destinations of next, which must not be running. Destinations that are in both keep their
+// queues, and new destinations get the alerts that still wait for a removed destination.
 func (a *Alerts) Replace(next *Alerts) {
 	select {
-	case <-a.next: // Run has not received it yet
+	case <-a.replacements: // Drop an earlier replacement that Run has not received yet.
 	default:
 	}
-	a.next <- next.destinations
+	a.replacements <- next.destinations
 }
 
 // Notify queues e, which is sent if it is worth an alert. It never blocks.
@@ -60,7 +60,7 @@ func (a *Alerts) Notify(e fsm.Event) {
 	if len(a.destinations) == 0 {
 		return
 	}
-	a.queue.add(e, time.Now())
+	a.queue.recordEvent(e, time.Now())
 	wakeUp(a.wake)
 }
 
@@ -83,18 +83,18 @@ func (a *Alerts) Run(ctx context.Context, id Identity) {
 			return
 		case <-a.wake:
 		case <-timer:
-		case next := <-a.next:
+		case next := <-a.replacements:
 			a.replaceDestinations(ctx, next)
 		}
 		now := time.Now()
 		a.mu.Lock()
-		due, next := a.queue.due(now)
+		due, next := a.queue.takeDueAlerts(now)
 		a.mu.Unlock()
 		for _, alert := range due {
-			m := id.message(alert)
+			m := id.newMessage(alert)
 			a.log.Debug("alert", "kind", m.Kind, "over", m.Over, "title", m.Title, "reason", m.Reason)
 			for _, d := range a.destinations {
-				d.add(m)
+				d.enqueueMessage(m)
 			}
 		}
 		if !next.IsZero() {
@@ -103,7 +103,7 @@ func (a *Alerts) Run(ctx context.Context, id Identity) {
 	}
 }
 
-// replaceDestinations starts and stops destinations, so that those of next run.
+// replaceDestinations stops the destinations that are not in next, and starts the new destinations.
 func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 	var added []*destination
 	removed := slices.Clone(a.destinations)
@@ -121,10 +121,10 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 			switch {
 			case len(added) == 0:
 				old.log.Warn("its target was removed: an alert was not sent", "title", m.Title)
-			case !slices.Contains(passedOn, m): // it may have waited for several removed ones
+			case !slices.Contains(passedOn, m): // The same alert may have waited for several removed destinations.
 				passedOn = append(passedOn, m)
 				for _, d := range added {
-					d.add(m)
+					d.enqueueMessage(m)
 				}
 			}
 		}
@@ -137,7 +137,7 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 	a.mu.Unlock()
 }
 
-// wakeUp sends to a channel with room for one value, unless one is there already.
+// wakeUp signals c, a channel with room for one value, without blocking.
 func wakeUp(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

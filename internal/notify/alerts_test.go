@@ -24,9 +24,9 @@ type fakeTarget struct {
 	begin  time.Time
 }
 
-func (f *fakeTarget) name() string { return "fake://target" }
+func (f *fakeTarget) displayName() string { return "fake://target" }
 
-func (f *fakeTarget) send(ctx context.Context, m message) (string, error) {
+func (f *fakeTarget) sendMessage(ctx context.Context, m message) (string, error) {
 	f.tries = append(f.tries, time.Since(f.begin))
 	if f.hangs {
 		<-ctx.Done()
@@ -160,11 +160,11 @@ type picky struct {
 	lenient atomic.Bool
 }
 
-func (p *picky) send(ctx context.Context, m message) (string, error) {
+func (p *picky) sendMessage(ctx context.Context, m message) (string, error) {
 	if m.Subject == "lb3" && !p.lenient.Load() {
 		return "", errors.New("answered 400 Bad Request")
 	}
-	return p.fakeTarget.send(ctx, m)
+	return p.fakeTarget.sendMessage(ctx, m)
 }
 
 // TestARefusedAlertDelaysNoOther: the target may refuse only that one.

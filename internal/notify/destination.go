@@ -19,26 +19,26 @@ const (
 	maxAlerts = 32
 )
 
-// retryPauses are the pauses after each failure in a row. The last one repeats: an outage may take hours, and its
+// retryDelays are the delays after each failure in a row. The last delay repeats: an outage may take hours, and its
 // alerts must still arrive.
-var retryPauses = []time.Duration{5 * time.Second, 30 * time.Second, 2 * time.Minute, 5 * time.Minute}
+var retryDelays = []time.Duration{5 * time.Second, 30 * time.Second, 2 * time.Minute, 5 * time.Minute}
 
 // target sends messages by one protocol.
 type target interface {
-	// send makes one attempt and returns the server's answer. Neither that nor the error holds a secret.
-	send(ctx context.Context, m message) (answer string, err error)
-	// name returns scheme and host, without secrets, for the log.
-	name() string
+	// sendMessage makes one attempt and returns the server's answer. Neither the answer nor the error holds a secret.
+	sendMessage(ctx context.Context, m message) (answer string, err error)
+	// displayName returns the scheme and the host, without secrets, for the log.
+	displayName() string
 }
 
-// destination is a target with its own queue, so that one without an answer does not delay the others.
+// destination is a target with its own queue, so that a target that does not answer does not delay the others.
 type destination struct {
 	urlTarget
 	log hclog.Logger
 
-	wake    chan struct{} // has room for one value: waiting has changed
+	wake    chan struct{} // signals that waiting has changed; has room for one value
 	mu      sync.Mutex
-	waiting []message // at most maxAlerts; what is about the same thing is in order
+	waiting []message // at most maxAlerts; messages of the same kind and subject keep their order
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -46,34 +46,35 @@ type destination struct {
 	failure atomic.Pointer[string] // why the last attempt failed; nil if it did not
 }
 
-// start sends what is added until ctx ends or stop is called.
+// start starts the goroutine that sends the queued messages, until ctx ends or stop is called.
 func (d *destination) start(ctx context.Context) {
 	ctx, d.cancel = context.WithCancel(ctx)
-	d.running.Go(func() { d.run(ctx) })
+	d.running.Go(func() { d.sendQueued(ctx) })
 }
 
-// stop returns the messages that are not sent.
+// stop ends the goroutine, and returns the messages that were not sent.
 func (d *destination) stop() []message {
 	d.cancel()
 	d.running.Wait()
 	return d.waiting
 }
 
-// add queues m. It never blocks: if too many wait, it drops the oldest.
-func (d *destination) add(m message) {
+// enqueueMessage queues m. It never blocks: if too many messages wait, it drops the oldest.
+func (d *destination) enqueueMessage(m message) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.waiting) == maxAlerts {
 		oldest := slices.MinFunc(d.waiting, func(a, b message) int { return a.At.Compare(b.At) })
 		d.log.Error("too many alerts are waiting: the oldest is dropped", "title", oldest.Title)
-		d.waiting = slices.Delete(d.waiting, slices.Index(d.waiting, oldest), slices.Index(d.waiting, oldest)+1)
+		i := slices.Index(d.waiting, oldest)
+		d.waiting = slices.Delete(d.waiting, i, i+1)
 	}
 	d.waiting = append(d.waiting, m)
 	wakeUp(d.wake)
 }
 
-// next returns the message to send; false if none waits.
-func (d *destination) next() (m message, ok bool) {
+// peekMessage returns the next message to send, and leaves it in the queue. ok is false if the queue is empty.
+func (d *destination) peekMessage() (m message, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.waiting) == 0 {
@@ -82,28 +83,35 @@ func (d *destination) next() (m message, ok bool) {
 	return d.waiting[0], true
 }
 
-// sent removes m.
-func (d *destination) sent(m message) {
+// removeMessage removes m from the queue.
+func (d *destination) removeMessage(m message) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if i := slices.Index(d.waiting, m); i >= 0 { // add may have dropped it
+	if i := slices.Index(d.waiting, m); i >= 0 { // enqueueMessage may have dropped m.
 		d.waiting = slices.Delete(d.waiting, i, i+1)
 	}
 }
 
-// postpone lets the messages about other things go first, because the target may refuse only m.
-func (d *destination) postpone(m message) {
+// postponeMessage moves m, and all messages of its kind and subject, to the end of the queue. The target may refuse only m,
+// which must not hold up the other messages.
+func (d *destination) postponeMessage(m message) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	like := func(w message) bool { return w.Kind == m.Kind && w.Subject == m.Subject }
-	others := slices.DeleteFunc(slices.Clone(d.waiting), like)
-	d.waiting = append(others, slices.DeleteFunc(d.waiting, func(w message) bool { return !like(w) })...)
+	var others, related []message
+	for _, w := range d.waiting {
+		if w.Kind == m.Kind && w.Subject == m.Subject {
+			related = append(related, w)
+		} else {
+			others = append(others, w)
+		}
+	}
+	d.waiting = slices.Concat(others, related)
 }
 
-// run sends the messages until ctx ends. Each waits until it is sent, whether the target refuses it or does not answer.
-func (d *destination) run(ctx context.Context) {
+// sendQueued sends the queued messages until ctx ends. A message stays in the queue until the target has accepted it.
+func (d *destination) sendQueued(ctx context.Context) {
 	for failures := 0; ctx.Err() == nil; {
-		m, ok := d.next()
+		m, ok := d.peekMessage()
 		if !ok {
 			select {
 			case <-d.wake:
@@ -111,25 +119,26 @@ func (d *destination) run(ctx context.Context) {
 			}
 			continue
 		}
-		_, err := d.attempt(ctx, m)
+		_, err := d.sendOnce(ctx, m)
 		failures++
 		switch {
 		case err == nil:
 			d.log.Info("alert sent", "title", m.Title, "attempt", failures)
-			d.sent(m)
+			d.removeMessage(m)
 			failures = 0
 		case ctx.Err() == nil:
 			d.log.Warn("cannot send an alert", "title", m.Title, "attempt", failures, "error", err)
-			d.postpone(m)
-			failures = d.pause(ctx, failures)
+			d.postponeMessage(m)
+			failures = d.waitBeforeRetry(ctx, failures)
 		}
 	}
 }
 
-// pause waits after so many failures in a row, and returns how many count. After a new message, that is one.
-func (d *destination) pause(ctx context.Context, failures int) int {
-	end := time.After(retryPauses[min(failures, len(retryPauses))-1])
-	_ = clock.Sleep(ctx, retryPauses[0]) // in any case
+// waitBeforeRetry waits for the delay that follows this number of failures in a row, and returns the number to count on
+// from. A new message cuts the wait short, though not below the first delay, and sets the number back to 1.
+func (d *destination) waitBeforeRetry(ctx context.Context, failures int) int {
+	end := time.After(retryDelays[min(failures, len(retryDelays))-1])
+	_ = clock.Sleep(ctx, retryDelays[0]) // Even a new message waits this long.
 	select {
 	case <-d.wake:
 		return 1

@@ -1,6 +1,6 @@
 // Package notify reports the cluster's decisions: by hooks, which are programs of the operator, called
 // as keepalived calls its notify scripts; and by alerts, which are mails and webhooks for people.
 //
-// To notify never blocks the caller: hooks and alerts run on goroutines of their own, behind bounded
+// Notify never blocks the caller: hooks and alerts run on goroutines of their own, behind bounded
 // queues that log what they drop.
 package notify

@@ -21,7 +21,7 @@ type message struct {
 	From    string    `json:"from,omitempty"`
 	Over    bool      `json:"over"`
 	Reason  string    `json:"reason"`
-	State   string    `json:"state,omitempty"` // the node's, if the alert is about that
+	State   string    `json:"state,omitempty"` // the node's state, if the alert is about a change of state
 	Term    uint64    `json:"term"`
 	Leader  string    `json:"leader"`
 	Since   time.Time `json:"since"`
@@ -29,8 +29,8 @@ type message struct {
 	Times   int       `json:"times"`
 }
 
-// message returns the message for a.
-func (id Identity) message(a alert) message {
+// newMessage returns the message for the alert a, as this node sends it.
+func (id Identity) newMessage(a alert) message {
 	e := a.event
 	m := message{
 		Cluster: id.Cluster, Node: id.Node, Kind: string(e.Kind), Subject: e.Subject, From: e.From, Over: a.over,
@@ -40,7 +40,7 @@ func (id Identity) message(a alert) message {
 	if e.Kind == fsm.EventRole {
 		m.State = string(e.State)
 	}
-	what := id.summary(a)
+	what := id.describeAlert(a)
 	m.Title = fmt.Sprintf("buoy %s: %s", id.Cluster, what)
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s.\n", what)
@@ -60,8 +60,8 @@ func (id Identity) message(a alert) message {
 	return m
 }
 
-// summary returns a in one clause.
-func (id Identity) summary(a alert) string {
+// describeAlert returns what has happened in one clause, for the title and the first line of a message.
+func (id Identity) describeAlert(a alert) string {
 	e := a.event
 	either := func(now, over string) string {
 		if a.over {

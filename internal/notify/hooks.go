@@ -29,7 +29,7 @@ const (
 // Programs are the hooks: each is an absolute path with arguments, or nil.
 type Programs struct {
 	OnMaster, OnBackup, OnFault, OnStop []string
-	// Notify runs after each of these, with four more arguments.
+	// Notify runs after each of the programs above, with four more arguments.
 	Notify []string
 	// Timeout bounds one run. After it the program's process group is killed.
 	Timeout time.Duration
@@ -37,7 +37,7 @@ type Programs struct {
 
 // Hook is one of the programs.
 type Hook struct {
-	Key  string // in the configuration
+	Key  string // its key in the configuration, below hooks
 	Argv []string
 }
 
@@ -52,14 +52,14 @@ func (p Programs) List() []Hook {
 type Hooks struct {
 	log hclog.Logger
 
-	// wake has room for one value: pending has grown.
+	// wake tells Run that pending has grown. It has room for one value.
 	wake     chan struct{}
 	tests    chan func(running context.Context)
 	mu       sync.Mutex
 	programs Programs
-	pending  []fsm.Event // their hooks have not been started
+	pending  []fsm.Event // the events whose hooks have not been started
 
-	id Identity // Run sets it
+	id Identity // set by Run
 
 	// Only Run uses lastState. It holds, by Event.IP, the state whose hooks were started last.
 	lastState map[netip.Addr]fsm.VRRP
@@ -75,8 +75,8 @@ func NewHooks(p Programs, log hclog.Logger) (*Hooks, error) {
 	return &Hooks{programs: p, log: log, wake: make(chan struct{}, 1), tests: make(chan func(context.Context)), lastState: map[netip.Addr]fsm.VRRP{}}, nil
 }
 
-// Replace replaces the programs by those of next, which must not run, also for the states that wait. It does
-// not interrupt a running program.
+// Replace switches to the programs of next, which must not be running. The new programs also run for the states that are
+// already waiting. A running program is not interrupted.
 func (h *Hooks) Replace(next *Hooks) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -94,14 +94,15 @@ func (h *Hooks) Notify(e fsm.Event) {
 	others := slices.DeleteFunc(slices.Clone(h.pending), func(old fsm.Event) bool { return old.IP == e.IP })
 	if len(h.pending)-len(others) == maxPending {
 		same := slices.DeleteFunc(h.pending, func(old fsm.Event) bool { return old.IP != e.IP })
-		h.log.Warn("the hooks cannot keep up: states are skipped", "states", states(same), "newest", e.State)
+		h.log.Warn("the hooks cannot keep up: states are skipped", "states", formatStates(same), "newest", e.State)
 		h.pending = others
 	}
 	h.pending = append(h.pending, e)
 	wakeUp(h.wake)
 }
 
-func states(events []fsm.Event) string {
+// formatStates returns the states of the events, separated by commas.
+func formatStates(events []fsm.Event) string {
 	var names []string
 	for _, e := range events {
 		names = append(names, string(e.State))
@@ -109,15 +110,15 @@ func states(events []fsm.Event) string {
 	return strings.Join(names, ", ")
 }
 
-// Run runs the hooks of the node id until ctx ends; it may be called once. Then it kills the running hook,
-// drops the waiting ones, and runs the hooks for last, if there is one, 5 s at most.
+// Run runs the hooks of the node id until ctx ends; it may be called once. Then it kills the running hook and drops the
+// waiting states. If last returns an event, Run finally runs the hooks for that event, for 5 s at most.
 func (h *Hooks) Run(ctx context.Context, id Identity, last func() (fsm.Event, bool)) {
 	h.mu.Lock()
 	h.id = id
 	h.mu.Unlock()
 	for ctx.Err() == nil {
-		if e, ok := h.next(); ok {
-			h.runAll(ctx, e)
+		if e, ok := h.popEvent(); ok {
+			h.runHooks(ctx, e)
 			continue
 		}
 		select {
@@ -129,7 +130,7 @@ func (h *Hooks) Run(ctx context.Context, id Identity, last func() (fsm.Event, bo
 	}
 	h.mu.Lock()
 	if len(h.pending) > 0 {
-		h.log.Warn("the daemon is stopping: the hooks for states are skipped", "states", states(h.pending))
+		h.log.Warn("the daemon is stopping: the hooks for states are skipped", "states", formatStates(h.pending))
 	}
 	h.mu.Unlock()
 	e, ok := last()
@@ -144,33 +145,35 @@ func (h *Hooks) Run(ctx context.Context, id Identity, last func() (fsm.Event, bo
 	}
 	for _, ip := range addresses {
 		e.IP = ip
-		h.runAll(ctx, e)
+		h.runHooks(ctx, e)
 	}
 }
 
-// next removes and returns the oldest event that waits.
-func (h *Hooks) next() (oldest fsm.Event, ok bool) {
+// popEvent removes and returns the oldest pending event. ok is false if no event is pending.
+func (h *Hooks) popEvent() (oldest fsm.Event, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.pending) > 0 {
-		oldest, h.pending, ok = h.pending[0], h.pending[1:], true
+	if len(h.pending) == 0 {
+		return fsm.Event{}, false
 	}
-	return oldest, ok
+	oldest = h.pending[0]
+	h.pending = h.pending[1:]
+	return oldest, true
 }
 
-// runAll runs the hooks for the state of e.
-func (h *Hooks) runAll(ctx context.Context, e fsm.Event) {
-	hooks, timeout := h.hooksFor(e)
-	env := h.environment(e)
+// runHooks runs the hooks for the state of e.
+func (h *Hooks) runHooks(ctx context.Context, e fsm.Event) {
+	hooks, timeout := h.selectHooks(e)
+	env := h.buildEnvironment(e)
 	h.lastState[e.IP] = e.State
 	for _, hook := range hooks {
-		_, _ = h.run(ctx, timeout, hook, env, e) // it has logged the error
+		_, _ = h.runHook(ctx, timeout, hook, env, e) // runHook has logged the error.
 	}
 }
 
-// hooksFor returns the hook for the state of e, then the generic one, whose arguments are those of keepalived's notify
-// (keepalived.conf(5), vrrp_instance).
-func (h *Hooks) hooksFor(e fsm.Event) (hooks []Hook, timeout time.Duration) {
+// selectHooks returns the hook for the state of e, followed by the notify hook. The notify hook gets the same arguments as
+// keepalived's notify script (keepalived.conf(5), vrrp_instance).
+func (h *Hooks) selectHooks(e fsm.Event) (hooks []Hook, timeout time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, hook := range h.programs.List() {
@@ -185,8 +188,8 @@ func (h *Hooks) hooksFor(e fsm.Event) (hooks []Hook, timeout time.Duration) {
 	return hooks, h.programs.Timeout
 }
 
-// environment returns the variables that a hook gets in addition to the daemon's own.
-func (h *Hooks) environment(e fsm.Event) []string {
+// buildEnvironment returns the variables that a hook gets in addition to the daemon's own.
+func (h *Hooks) buildEnvironment(e fsm.Event) []string {
 	return []string{
 		"BUOY_CLUSTER=" + h.id.Cluster,
 		"BUOY_NODE=" + h.id.Node,
@@ -194,15 +197,15 @@ func (h *Hooks) environment(e fsm.Event) []string {
 		"BUOY_PREVIOUS=" + string(h.lastState[e.IP]),
 		"BUOY_TERM=" + strconv.FormatUint(e.Term, 10),
 		"BUOY_REASON=" + oneline.Of(e.Reason),
-		"BUOY_IP=" + h.id.ips(e.IP),
+		"BUOY_IP=" + h.id.formatIPs(e.IP),
 		"BUOY_INSTANCE=" + h.id.Instance,
-		"BUOY_LEADER=" + h.leader(e),
+		"BUOY_LEADER=" + h.leaderVariable(e),
 	}
 }
 
-// leader returns BUOY_LEADER. Scripts compare it with BUOY_NODE to learn whether this node has the address. So it is this
-// node for MASTER, whichever member leads, and not this node when that becomes BACKUP.
-func (h *Hooks) leader(e fsm.Event) string {
+// leaderVariable returns the value of BUOY_LEADER. Scripts compare it with BUOY_NODE to learn whether this node has the
+// address. So for MASTER it is this node, whichever member leads, and it is empty if this node leads but becomes BACKUP.
+func (h *Hooks) leaderVariable(e fsm.Event) string {
 	switch {
 	case e.State == fsm.VRRPMaster:
 		return h.id.Node
@@ -212,8 +215,8 @@ func (h *Hooks) leader(e fsm.Event) string {
 	return e.Leader
 }
 
-// run runs one hook to its end, logs the result, and returns the program's output on one line.
-func (h *Hooks) run(ctx context.Context, timeout time.Duration, hook Hook, env []string, e fsm.Event) (output string, err error) {
+// runHook runs one hook to its end, logs the result, and returns the program's output on one line.
+func (h *Hooks) runHook(ctx context.Context, timeout time.Duration, hook Hook, env []string, e fsm.Event) (output string, err error) {
 	log := h.log.With("hook", hook.Key, "state", e.State, "program", hook.Argv[0])
 	if ctx.Err() != nil {
 		log.Warn("a hook was not run", "error", context.Cause(ctx))

@@ -186,7 +186,7 @@ func TestLeaderForHooks(t *testing.T) {
 		{fsm.VRRPMaster, fsm.VRRPStop, "", ""},
 	} {
 		e := fsm.Event{Kind: fsm.EventRole, Was: tc.was, State: tc.state, Leader: tc.leader}
-		if env := h.environment(e); !slices.Contains(env, "BUOY_LEADER="+tc.want) {
+		if env := h.buildEnvironment(e); !slices.Contains(env, "BUOY_LEADER="+tc.want) {
 			t.Errorf("%s to %s while %q leads: %q, want the leader %q", tc.was, tc.state, tc.leader, env, tc.want)
 		}
 	}

@@ -15,8 +15,8 @@ type Identity struct {
 	FloatingIPs []netip.Addr
 }
 
-// ips returns only if that is a valid address, or else all floating IPs, separated by spaces.
-func (id Identity) ips(only netip.Addr) string {
+// formatIPs returns the address only if it is valid, and otherwise all floating IPs, separated by spaces.
+func (id Identity) formatIPs(only netip.Addr) string {
 	if only.IsValid() {
 		return only.String()
 	}
@@ -26,7 +26,7 @@ func (id Identity) ips(only netip.Addr) string {
 // Error is an error in the configuration of a hook or an alert, with which the daemon must not start.
 // It holds no secret.
 type Error struct {
-	Key string // in the configuration
+	Key string // the configuration key that has the error
 	Err error
 }
 

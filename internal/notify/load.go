@@ -14,8 +14,8 @@ type urlTarget struct {
 	url string
 }
 
-// load returns the targets of all entries of the setting alerts. The error is an *Error.
-func load(entries []string) ([]urlTarget, error) {
+// loadTargets returns the targets of all entries of the configuration key alerts. The error is an *Error.
+func loadTargets(entries []string) ([]urlTarget, error) {
 	var all []urlTarget
 	for i, entry := range entries {
 		targets, err := loadEntry(entry)
@@ -29,7 +29,7 @@ func load(entries []string) ([]urlTarget, error) {
 
 // CheckURL returns an error, without secrets, if url is no valid alert URL.
 func CheckURL(url string) error {
-	_, err := parse(url)
+	_, err := parseTarget(url)
 	return err
 }
 
@@ -37,7 +37,7 @@ func CheckURL(url string) error {
 func loadEntry(entry string) ([]urlTarget, error) {
 	path, isFile := strings.CutPrefix(entry, "file:")
 	if !isFile {
-		t, err := parse(entry)
+		t, err := parseTarget(entry)
 		return []urlTarget{{t, entry}}, err
 	}
 	file := textfile.Private{Name: "file", Path: path, Create: "write the URLs into it, one per line, mode 0600"}
@@ -51,7 +51,7 @@ func loadEntry(entry string) ([]urlTarget, error) {
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
-		t, err := parse(line)
+		t, err := parseTarget(line)
 		if err != nil {
 			return nil, file.Errorf(err, "line %d: %v", i+1, err)
 		}

@@ -55,8 +55,8 @@ func TestURLsThatAreTaken(t *testing.T) {
 		"generic+https://user:hushhush@example.com:8443/hush?h=ush": "generic+https://example.com:8443",
 		"generic+http://127.0.0.1:9000":                             "generic+http://127.0.0.1:9000",
 	} {
-		to, err := parse(url)
-		if err != nil || to.name() != name {
+		to, err := parseTarget(url)
+		if err != nil || to.displayName() != name {
 			t.Errorf("%s: %v", url, err)
 			continue
 		}
@@ -95,8 +95,8 @@ func TestAlertsFromAFile(t *testing.T) {
 	refuse("line 1: contains an invisible character (U+200B)")
 
 	write("\ufeff# comment\r\n\r\n  slack://T0/B0/hushhush  \r\ngeneric+https://example.com/hush\n", 0o600)
-	targets, err := load([]string{"file:" + path})
-	if err != nil || len(targets) != 2 || targets[0].name() != "slack://hooks.slack.com" || targets[1].name() != "generic+https://example.com" {
+	targets, err := loadTargets([]string{"file:" + path})
+	if err != nil || len(targets) != 2 || targets[0].displayName() != "slack://hooks.slack.com" || targets[1].displayName() != "generic+https://example.com" {
 		t.Errorf("%v, %v", targets, err)
 	}
 }

@@ -28,20 +28,20 @@ type mailer struct {
 	from           string
 	to             []string
 	redact         func(error) error
-	roots          *x509.CertPool // nil: the system's
+	roots          *x509.CertPool // nil for the system's certificate authorities
 }
 
-func (m *mailer) name() string {
-	return m.scheme + "://" + m.address()
+func (m *mailer) displayName() string {
+	return m.scheme + "://" + m.serverAddress()
 }
 
-func (m *mailer) address() string {
+func (m *mailer) serverAddress() string {
 	return net.JoinHostPort(m.host, strconv.Itoa(m.port))
 }
 
-// send sends one mail to all recipients.
-func (m *mailer) send(ctx context.Context, alert message) (string, error) {
-	letter, err := m.letter(alert)
+// sendMessage sends one mail to all recipients.
+func (m *mailer) sendMessage(ctx context.Context, alert message) (string, error) {
+	letter, err := m.buildMail(alert)
 	if err != nil {
 		return "", m.redact(err)
 	}
@@ -51,50 +51,53 @@ func (m *mailer) send(ctx context.Context, alert message) (string, error) {
 	defer closeConn()
 	// The address that the library passes lacks the brackets around an IPv6 address, so dial ignores it.
 	dial := func(context.Context, string, string) (net.Conn, error) {
-		conn, err := m.dial(ctx)
+		conn, err := m.dialServer(ctx)
 		if err == nil {
 			context.AfterFunc(ctx, func() { _ = conn.Close() })
 		}
-		return conn, advise(m.port, err)
+		return conn, explainBlockedPort(m.port, err)
 	}
-	client, err := mail.NewClient(m.host, append(m.options(), mail.WithDialContextFunc(dial))...)
+	client, err := mail.NewClient(m.host, append(m.clientOptions(), mail.WithDialContextFunc(dial))...)
 	if err != nil {
 		return "", m.redact(err)
 	}
-	if err = client.DialAndSendWithContext(ctx, letter); err == nil {
-		return m.redact(fmt.Errorf("%s answered %q", m.name(), strings.TrimSpace(letter.ServerResponse()))).Error(), nil
+	err = client.DialAndSendWithContext(ctx, letter)
+	if err == nil {
+		return m.redact(fmt.Errorf("%s answered %q", m.displayName(), strings.TrimSpace(letter.ServerResponse()))).Error(), nil
 	}
-	return "", m.redact(fmt.Errorf("%s: %w", m.name(), err))
+	return "", m.redact(fmt.Errorf("%s: %w", m.displayName(), err))
 }
 
-// advise returns err, with which a connection to the port has failed, with what to do if a cloud blocks that port.
-func advise(port int, err error) error {
-	late, ok := errors.AsType[net.Error](err)
-	if !ok || !late.Timeout() || !slices.Contains([]int{25, 465, 587}, port) {
+// explainBlockedPort returns err, the error of a connection to port. After a timeout on a port that clouds block, it adds
+// a remedy.
+func explainBlockedPort(port int, err error) error {
+	netErr, ok := errors.AsType[net.Error](err)
+	if !ok || !netErr.Timeout() || !slices.Contains([]int{25, 465, 587}, port) {
 		return err
 	}
 	return remedy.Add(err, "DigitalOcean blocks the ports 25, 465 and 587 on every droplet: use port 2525 of the mail service, or a webhook")
 }
 
-// letter returns alert as a mail.
-func (m *mailer) letter(alert message) (*mail.Msg, error) {
+// buildMail returns alert as a mail.
+func (m *mailer) buildMail(alert message) (*mail.Msg, error) {
 	letter := mail.NewMsg()
 	letter.Subject(alert.Title)
 	letter.SetDate()
-	letter.SetMessageIDWithValue(rand.Text() + "@" + m.hostname())
+	letter.SetMessageIDWithValue(rand.Text() + "@" + m.localHostname())
 	letter.SetGenHeader("Auto-Submitted", "auto-generated") // prevents automatic answers (RFC 3834)
 	letter.SetBodyString(mail.TypeTextPlain, alert.Text)
 	return letter, errors.Join(letter.From(m.from), letter.To(m.to...))
 }
 
-func (m *mailer) hostname() string {
-	name, _ := os.Hostname() // without one, mail.NewClient fails
-	return fullName(name, m.from)
+// localHostname returns this machine's name with a domain, for HELO and the Message-ID.
+func (m *mailer) localHostname() string {
+	name, _ := os.Hostname() // If there is no hostname, mail.NewClient fails.
+	return qualifyHostname(name, m.from)
 }
 
-// fullName returns the name of a host with a domain, because some servers accept no other. If it has none, it gets that of
-// the mail address from.
-func fullName(host, from string) string {
+// qualifyHostname returns host with a domain, because some mail servers accept no name without a domain. If host has no
+// domain, it gets the domain of the mail address from.
+func qualifyHostname(host, from string) string {
 	domain := from[strings.LastIndexByte(from, '@')+1:]
 	if strings.Contains(host, ".") || strings.HasPrefix(domain, "[") { // an IP address is no domain
 		return host
@@ -102,9 +105,9 @@ func fullName(host, from string) string {
 	return host + "." + domain
 }
 
-func (m *mailer) options() []mail.Option {
+func (m *mailer) clientOptions() []mail.Option {
 	options := []mail.Option{
-		mail.WithPort(m.port), mail.WithTimeout(sendTimeout), mail.WithTLSConfig(m.tlsConfig()), mail.WithHELO(m.hostname()),
+		mail.WithPort(m.port), mail.WithTimeout(sendTimeout), mail.WithTLSConfig(m.tlsConfig()), mail.WithHELO(m.localHostname()),
 	}
 	switch {
 	case m.scheme == "smtps":
@@ -125,10 +128,10 @@ func (m *mailer) tlsConfig() *tls.Config {
 	return &tls.Config{ServerName: m.host, MinVersion: tls.VersionTLS12, RootCAs: m.roots}
 }
 
-// dial connects to the server. With smtps it has verified the certificate when it returns.
-func (m *mailer) dial(ctx context.Context) (net.Conn, error) {
+// dialServer connects to the server. With smtps it has verified the certificate when it returns.
+func (m *mailer) dialServer(ctx context.Context) (net.Conn, error) {
 	if m.scheme == "smtps" {
-		return (&tls.Dialer{Config: m.tlsConfig()}).DialContext(ctx, "tcp", m.address())
+		return (&tls.Dialer{Config: m.tlsConfig()}).DialContext(ctx, "tcp", m.serverAddress())
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", m.address())
+	return new(net.Dialer).DialContext(ctx, "tcp", m.serverAddress())
 }

@@ -158,7 +158,7 @@ func (s *session) Logout() error { return nil }
 // target returns the target for url, which trusts the server's certificate.
 func (m *mailServer) target(url string) *mailer {
 	m.t.Helper()
-	parsed, err := parse(strings.NewReplacer("HOST", m.addr, "USER", "alerts%40example.com", "PASSWORD", "p%40ss%2Fword%20hush").Replace(url))
+	parsed, err := parseTarget(strings.NewReplacer("HOST", m.addr, "USER", "alerts%40example.com", "PASSWORD", "p%40ss%2Fword%20hush").Replace(url))
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func (m *mailServer) target(url string) *mailer {
 
 const mailURL = "smtp://USER:PASSWORD@HOST/?from=buoy@example.com&to=ops@example.com,on-call+web@example.com"
 
-var testMessage = testIdentity.message(alert{
+var testMessage = testIdentity.newMessage(alert{
 	event: fsm.Event{
 		Kind: fsm.EventMoved, Subject: "203.0.113.10", From: "lb2", Reason: "lb2 ist tot – “Ausfall”", State: fsm.VRRPMaster,
 		Term: 7, Leader: "lb1", At: time.Date(2026, 11, 26, 12, 0, 0, 0, time.UTC),
@@ -184,7 +184,7 @@ func TestMailByTLSWithAPassword(t *testing.T) {
 		if implicit {
 			url = strings.Replace(url, "smtp:", "smtps:", 1)
 		}
-		if _, err := m.target(url).send(t.Context(), testMessage); err != nil {
+		if _, err := m.target(url).sendMessage(t.Context(), testMessage); err != nil {
 			t.Fatalf("implicit %v: %v", implicit, err)
 		}
 		if len(m.mails) != 1 {
@@ -222,7 +222,7 @@ func TestFullName(t *testing.T) {
 		{"lb1", `"a@b"@example.com`, "lb1.example.com"},
 		{"lb1", "buoy@[10.0.0.1]", "lb1"},
 	} {
-		if got := fullName(tc.host, tc.from); got != tc.want {
+		if got := qualifyHostname(tc.host, tc.from); got != tc.want {
 			t.Errorf("%s of %s is %s, want %s", tc.host, tc.from, got, tc.want)
 		}
 	}
@@ -237,7 +237,7 @@ func TestMailKeepsThePassword(t *testing.T) {
 		if !trusted {
 			to.roots = nil
 		}
-		_, err := to.send(t.Context(), testMessage)
+		_, err := to.sendMessage(t.Context(), testMessage)
 		if err == nil || !strings.Contains(err.Error(), want) || len(m.mails) > 0 {
 			t.Errorf("%s: %v, want %q; %d letters", name, err, want, len(m.mails))
 		}
@@ -259,7 +259,7 @@ func TestMailKeepsThePassword(t *testing.T) {
 
 func TestMailToALocalRelay(t *testing.T) {
 	m := newMailServer(t, false, func(m *mailServer, s *smtp.Server) { m.open, s.TLSConfig = true, nil })
-	if _, err := m.target("smtp://HOST/?from=buoy@example.com&to=ops@example.com&starttls=no").send(t.Context(), testMessage); err != nil {
+	if _, err := m.target("smtp://HOST/?from=buoy@example.com&to=ops@example.com&starttls=no").sendMessage(t.Context(), testMessage); err != nil {
 		t.Fatal(err)
 	}
 	if len(m.mails) != 1 || m.mails[0].secure {
@@ -271,7 +271,7 @@ func TestMailToAnIPv6Address(t *testing.T) {
 	// An IPv4 address in IPv6 notation needs the brackets too, and works on a machine without IPv6.
 	m := newMailServer(t, false, func(m *mailServer, s *smtp.Server) { m.open, s.TLSConfig = true, nil })
 	m.addr = strings.Replace(m.addr, "127.0.0.1", "[::ffff:127.0.0.1]", 1)
-	if _, err := m.target("smtp://HOST/?from=buoy@example.com&to=ops@example.com&starttls=no").send(t.Context(), testMessage); err != nil {
+	if _, err := m.target("smtp://HOST/?from=buoy@example.com&to=ops@example.com&starttls=no").sendMessage(t.Context(), testMessage); err != nil {
 		t.Fatal(err)
 	}
 	if len(m.mails) != 1 {
@@ -299,7 +299,7 @@ func TestMailToAServerThatHangs(t *testing.T) {
 			ended <- err
 		}()
 		m := &mailServer{t: t, addr: l.Addr().String()}
-		if _, err := m.target(url).send(ctx, testMessage); err == nil {
+		if _, err := m.target(url).sendMessage(ctx, testMessage); err == nil {
 			t.Error("sent")
 		}
 		select {
@@ -337,7 +337,7 @@ func TestMailToAServerThatRefuses(t *testing.T) {
 		ended <- err
 	}()
 	m := &mailServer{t: t, addr: l.Addr().String()}
-	_, err = m.target(mailURL).send(t.Context(), testMessage)
+	_, err = m.target(mailURL).sendMessage(t.Context(), testMessage)
 	if err == nil || !strings.Contains(err.Error(), "554") {
 		t.Errorf("got %v", err)
 	}
@@ -355,7 +355,7 @@ func TestMailWithoutAServer(t *testing.T) {
 	port := l.Addr().(*net.TCPAddr).Port
 	_ = l.Close()
 	m := &mailServer{t: t, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(port))}
-	_, err = m.target(mailURL).send(t.Context(), testMessage)
+	_, err = m.target(mailURL).sendMessage(t.Context(), testMessage)
 	if err == nil || !strings.Contains(err.Error(), "refused") {
 		t.Errorf("got %v", err)
 	}
@@ -374,11 +374,11 @@ func TestBlockedPort(t *testing.T) {
 		{2525, late, ""},
 		{25, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, ""},
 	} {
-		if _, todo := remedy.Split(advise(tc.port, tc.err)); !strings.Contains(todo, tc.want) || tc.want == "" && todo != "" {
+		if _, todo := remedy.Split(explainBlockedPort(tc.port, tc.err)); !strings.Contains(todo, tc.want) || tc.want == "" && todo != "" {
 			t.Errorf("port %d, %v: %q, want %q", tc.port, tc.err, todo, tc.want)
 		}
 	}
-	if advise(25, nil) != nil {
+	if explainBlockedPort(25, nil) != nil {
 		t.Error("an error without a reason")
 	}
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// lookupTimeout bounds the search for a webhook's address. Behind a proxy, DNS may not answer.
+// lookupTimeout bounds the DNS lookup of a webhook's host. Behind a proxy, DNS may not answer.
 const lookupTimeout = 2 * time.Second
 
 // environmentProxy is a variable for the tests, because net/http reads the environment only once.
 var environmentProxy = http.ProxyFromEnvironment
 
-// proxyFor returns the proxy for a request to a webhook; nil if there is none. The proxy of the environment is there for
-// the cloud's API and usually refuses private addresses, so these are asked directly.
-func proxyFor(r *http.Request) (proxy *url.URL, err error) {
+// selectProxy returns the proxy for a request to a webhook, or nil for a direct connection. The proxy of the environment is
+// meant for the cloud's API and usually refuses private addresses, so requests to private addresses bypass it.
+func selectProxy(r *http.Request) (proxy *url.URL, err error) {
 	proxy, err = environmentProxy(r)
 	if proxy != nil && isPrivate(r.Context(), r.URL.Hostname()) {
 		proxy = nil
@@ -29,7 +29,7 @@ func proxyFor(r *http.Request) (proxy *url.URL, err error) {
 	return proxy, err
 }
 
-// isPrivate reports whether host has only private addresses. It is false if DNS does not know.
+// isPrivate reports whether host has only private or loopback addresses. It is false if the lookup fails.
 func isPrivate(ctx context.Context, host string) bool {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -38,8 +38,8 @@ func isPrivate(ctx context.Context, host string) bool {
 	return err == nil && !slices.ContainsFunc(found, public)
 }
 
-// through adds to err the proxy that the request went through, if there is one.
-func through(proxy *url.URL, err error) error {
+// explainProxy adds to err the proxy that the request went through, if there is a proxy.
+func explainProxy(proxy *url.URL, err error) error {
 	if proxy == nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func TestPrivateWebhooksNeedNoProxy(t *testing.T) {
 		"10.114.0.9": false, "172.16.0.9:8080": false, "192.168.1.9": false, "[fd00::9]": false, "localhost": false,
 		"198.51.100.9": true, "[2001:db8::9]:8080": true,
 	} {
-		proxy, err := proxyFor(httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+host+"/", nil))
+		proxy, err := selectProxy(httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+host+"/", nil))
 		if err != nil || (proxy != nil) != want {
 			t.Errorf("%s: the proxy %v, %v; want one: %v", host, proxy, err, want)
 		}
@@ -40,11 +40,11 @@ func TestPrivateWebhooksNeedNoProxy(t *testing.T) {
 func TestAlertNamesItsProxy(t *testing.T) {
 	proxy := useProxy(t)
 	for _, scheme := range []string{"http", "https"} {
-		to, err := parse("generic+" + scheme + "://198.51.100.9/alert/tokentoken")
+		to, err := parseTarget("generic+" + scheme + "://198.51.100.9/alert/tokentoken")
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = to.send(t.Context(), testMessage)
+		_, err = to.sendMessage(t.Context(), testMessage)
 		checkRedacted(t, err, "Forbidden")
 		checkRedacted(t, err, "(through the proxy "+proxy+"); if the target needs no proxy, add its name to NO_PROXY")
 	}

@@ -26,9 +26,9 @@ func newQueueTest(t *testing.T) *queueTest {
 // until advances the time to the given time after begin, in the steps that the queue asks for.
 func (q *queueTest) until(to time.Duration) {
 	for {
-		due, next := q.queue.due(q.now)
+		due, next := q.queue.takeDueAlerts(q.now)
 		for _, a := range due {
-			line := fmt.Sprintf("%v: %s", q.now.Sub(q.begin), testIdentity.summary(a))
+			line := fmt.Sprintf("%v: %s", q.now.Sub(q.begin), testIdentity.describeAlert(a))
 			if a.times > 1 {
 				line += fmt.Sprintf(" (%d times)", a.times)
 			}
@@ -45,7 +45,7 @@ func (q *queueTest) until(to time.Duration) {
 func (q *queueTest) at(at time.Duration, e fsm.Event) {
 	q.until(at)
 	e.At = q.now
-	q.queue.add(e, q.now)
+	q.queue.recordEvent(e, q.now)
 	q.until(at)
 }
 
@@ -104,7 +104,7 @@ func TestFlappingProblems(t *testing.T) {
 	q.until(2 * time.Hour)
 	q.wants("10s: lb3 does not answer", "40s: lb3 answers again",
 		"10m10s: lb3 does not answer (10 times)", "10m40s: lb3 answers again", "30m10s: lb3 does not answer (10 times)")
-	if _, next := q.queue.due(q.now); !next.IsZero() {
+	if _, next := q.queue.takeDueAlerts(q.now); !next.IsZero() {
 		t.Errorf("something is left for %v", next)
 	}
 }
@@ -175,7 +175,7 @@ func TestOldEntriesAreDeleted(t *testing.T) {
 func TestAlertsInWords(t *testing.T) {
 	begin := time.Date(2026, 11, 26, 12, 0, 0, 0, time.UTC)
 	e := fsm.Event{Kind: fsm.EventUnconfirmed, Subject: "203.0.113.10", Reason: "503 \x1b[2J Service\nUnavailable", State: fsm.VRRPMaster, Term: 7, Leader: "lb1", At: begin}
-	m := testIdentity.message(alert{event: e, since: begin, times: 3})
+	m := testIdentity.newMessage(alert{event: e, since: begin, times: 3})
 	if want := "buoy web: 203.0.113.10 cannot be confirmed"; m.Title != want {
 		t.Errorf("title %q, want %q", m.Title, want)
 	}
@@ -190,7 +190,7 @@ Sent by lb1 of cluster web; term 7, leader lb1.
 		t.Errorf("got\n%s\nwant\n%s", m.Text, want)
 	}
 	e.Leader = ""
-	m = testIdentity.message(alert{event: e, over: true, since: begin, until: begin.Add(90 * time.Second), times: 1})
+	m = testIdentity.newMessage(alert{event: e, over: true, since: begin, until: begin.Add(90 * time.Second), times: 1})
 	want = `203.0.113.10 is confirmed again.
 Since: 2026-11-26 12:00:00 UTC.
 Until: 2026-11-26 12:01:30 UTC, 1m30s later.

@@ -39,11 +39,11 @@ func TestAnswersOfServersStayText(t *testing.T) {
 	words := "odd\x1b[2J\u009b\u202e\x9b" + strings.Repeat("x", 5000)
 	post := func(status int) *webhook {
 		at := serveText(t, fmt.Sprintf("HTTP/1.1 %d %s\r\nContent-Length: 4\r\n\r\n\x1b[2J", status, words), true)
-		return &webhook{label: "webhook", url: "http://" + at.String(), body: genericBody, redact: redactor()}
+		return &webhook{label: "webhook", url: "http://" + at.String(), body: genericBody, redact: newRedactor()}
 	}
 	smtp := &mailer{
 		scheme: "smtp", host: "127.0.0.1", port: serveText(t, "554-"+words+"\r\n554 second line\r\n", false).Port,
-		noTLS: true, from: "a@example.org", to: []string{"b@example.org"}, redact: redactor(),
+		noTLS: true, from: "a@example.org", to: []string{"b@example.org"}, redact: newRedactor(),
 	}
 	say := func(answer string, err error) string {
 		if err != nil {
@@ -52,7 +52,7 @@ func TestAnswersOfServersStayText(t *testing.T) {
 		return answer
 	}
 	for _, said := range []string{
-		say(post(200).send(t.Context(), message{})), say(post(500).send(t.Context(), message{})), say(smtp.send(t.Context(), message{})),
+		say(post(200).sendMessage(t.Context(), message{})), say(post(500).sendMessage(t.Context(), message{})), say(smtp.sendMessage(t.Context(), message{})),
 	} {
 		if said != oneline.Clean(said) || !strings.Contains(said, "odd") || len(said) > 2*maxAnswer {
 			t.Errorf("%.200q", said)

@@ -23,8 +23,9 @@ func (a *Alerts) Test(ctx context.Context, id Identity, e fsm.Event, report func
 	if len(targets) == 0 {
 		return errors.New("no target is configured: see alerts in the configuration")
 	}
-	e.Kind, e.At = kindTest, time.Now()
-	m := id.message(alert{event: e, since: e.At, times: 1})
+	e.Kind = kindTest
+	e.At = time.Now()
+	m := id.newMessage(alert{event: e, since: e.At, times: 1})
 	type result struct {
 		answer string
 		err    error
@@ -32,7 +33,7 @@ func (a *Alerts) Test(ctx context.Context, id Identity, e fsm.Event, report func
 	results := make(chan result)
 	for _, d := range targets {
 		go func() {
-			answer, err := d.attempt(ctx, m)
+			answer, err := d.sendOnce(ctx, m)
 			results <- result{answer, err}
 		}()
 	}
@@ -51,13 +52,13 @@ func (a *Alerts) Test(ctx context.Context, id Identity, e fsm.Event, report func
 	return nil
 }
 
-// attempt makes one attempt to send m. Its error, which names the target, is a warning until the next attempt succeeds.
-func (d *destination) attempt(ctx context.Context, m message) (answer string, err error) {
+// sendOnce makes one attempt to send m. The error names the target, and Warnings shows it until an attempt succeeds.
+func (d *destination) sendOnce(ctx context.Context, m message) (answer string, err error) {
 	limited, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	answer, err = d.send(limited, m)
-	if err != nil && !strings.HasPrefix(err.Error(), d.name()) {
-		err = fmt.Errorf("%s: %w", d.name(), err)
+	answer, err = d.sendMessage(limited, m)
+	if err != nil && !strings.HasPrefix(err.Error(), d.displayName()) {
+		err = fmt.Errorf("%s: %w", d.displayName(), err)
 	}
 	switch {
 	case err == nil:
@@ -85,7 +86,7 @@ func (a *Alerts) Warnings(node string) (warnings []view.Finding) {
 // Commands returns the programs that run when this node's state becomes that of e, with their arguments. The error is a
 // *fsm.RefusedError if there is none.
 func (h *Hooks) Commands(e fsm.Event) (commands []string, err error) {
-	hooks, _ := h.hooksFor(e)
+	hooks, _ := h.selectHooks(e)
 	for _, hook := range hooks {
 		commands = append(commands, fmt.Sprintf("%s: %q", hook.Key, hook.Argv))
 	}
@@ -96,14 +97,15 @@ func (h *Hooks) Commands(e fsm.Event) (commands []string, err error) {
 }
 
 // Test runs the hooks for the state of e with BUOY_TEST=1, as soon as no other hook runs, and reports the result of each.
-// When ctx ends it kills them. It needs Run.
+// It kills the hooks when ctx ends. Run must be running, because the hooks run on its goroutine.
 func (h *Hooks) Test(ctx context.Context, e fsm.Event, report func(string)) error {
 	done := make(chan error, 1)
 	test := func(running context.Context) {
 		running, kill := context.WithCancelCause(running)
 		defer kill(nil)
-		defer context.AfterFunc(ctx, func() { kill(errors.New("the test was interrupted")) })()
-		done <- h.test(running, e, report)
+		stop := context.AfterFunc(ctx, func() { kill(errors.New("the test was interrupted")) })
+		defer stop()
+		done <- h.runTestHooks(running, e, report)
 	}
 	select {
 	case h.tests <- test:
@@ -113,13 +115,14 @@ func (h *Hooks) Test(ctx context.Context, e fsm.Event, report func(string)) erro
 	}
 }
 
-func (h *Hooks) test(ctx context.Context, e fsm.Event, report func(string)) error {
-	hooks, timeout := h.hooksFor(e)
-	env := append(h.environment(e), "BUOY_TEST=1")
+// runTestHooks does the work of Test, on the goroutine of Run.
+func (h *Hooks) runTestHooks(ctx context.Context, e fsm.Event, report func(string)) error {
+	hooks, timeout := h.selectHooks(e)
+	env := append(h.buildEnvironment(e), "BUOY_TEST=1")
 	failed := 0
 	for _, hook := range hooks {
 		began := time.Now()
-		output, err := h.run(ctx, timeout, hook, env, e)
+		output, err := h.runHook(ctx, timeout, hook, env, e)
 		result := fmt.Sprintf("done after %v", time.Since(began).Round(time.Millisecond))
 		if err != nil {
 			failed++

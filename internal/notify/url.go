@@ -16,8 +16,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-// parse returns the target for an alert URL. Its error does not quote the URL, which may hold a password.
-func parse(raw string) (target, error) {
+// parseTarget returns the target for an alert URL. Its error does not quote the URL, which may hold a password.
+func parseTarget(raw string) (target, error) {
 	if char := textfile.Lookalike(raw); char != "" {
 		return nil, remedy.Add(errors.New("contains "+char), "remove it")
 	}
@@ -28,22 +28,22 @@ func parse(raw string) (target, error) {
 	}
 	switch u.Scheme {
 	case "smtp", "smtps":
-		return parseMail(u)
+		return parseMailURL(u)
 	case "slack":
-		return parseSlack(raw)
+		return parseSlackURL(raw)
 	case "generic+https", "generic+http":
-		return parseGeneric(u)
+		return parseGenericURL(u)
 	}
 	return nil, remedy.Add(errors.New("unknown scheme"), "allowed: smtp, smtps, slack, generic+https, generic+http")
 }
 
-// parseMail reads smtp://[user:password@]host[:port]/?from=ADDRESS&to=ADDRESS[,ADDRESS].
-func parseMail(u *url.URL) (target, error) {
+// parseMailURL reads smtp://[user:password@]host[:port]/?from=ADDRESS&to=ADDRESS[,ADDRESS].
+func parseMailURL(u *url.URL) (target, error) {
 	m := &mailer{scheme: u.Scheme, host: u.Hostname(), port: 587}
 	if u.Scheme == "smtps" {
 		m.port = 465
 	}
-	query, err := mailQuery(u.RawQuery)
+	query, err := parseMailQuery(u.RawQuery)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,8 @@ func parseMail(u *url.URL) (target, error) {
 	case value != "" && value != "yes":
 		return nil, errors.New("starttls: allowed: yes (the default) and, with smtp://, no")
 	}
-	if m.port, err = port(u, m.port); err != nil {
+	m.port, err = parsePort(u, m.port)
+	if err != nil {
 		return nil, err
 	}
 	m.user = u.User.Username()
@@ -68,18 +69,20 @@ func parseMail(u *url.URL) (target, error) {
 	case m.user != "" && m.noTLS:
 		return nil, remedy.Add(errors.New("with starttls=no the password would be sent unencrypted"), "remove starttls")
 	}
-	if m.from, err = address("from", query.Get("from")); err != nil {
+	m.from, err = parseMailAddress("from", query.Get("from"))
+	if err != nil {
 		return nil, err
 	}
-	if m.to, err = recipients(query.Get("to")); err != nil {
+	m.to, err = parseRecipients(query.Get("to"))
+	if err != nil {
 		return nil, err
 	}
-	m.redact = redactor(m.password, base64.StdEncoding.EncodeToString([]byte(m.password)),
+	m.redact = newRedactor(m.password, base64.StdEncoding.EncodeToString([]byte(m.password)),
 		base64.StdEncoding.EncodeToString([]byte("\x00"+m.user+"\x00"+m.password)))
 	return m, nil
 }
 
-func mailQuery(raw string) (url.Values, error) {
+func parseMailQuery(raw string) (url.Values, error) {
 	query, err := url.ParseQuery(raw)
 	if err != nil {
 		return nil, errors.New("what follows ? is not from=ADDRESS&to=ADDRESS")
@@ -92,10 +95,10 @@ func mailQuery(raw string) (url.Values, error) {
 	return query, nil
 }
 
-func recipients(list string) ([]string, error) {
+func parseRecipients(list string) ([]string, error) {
 	var all []string
 	for _, text := range strings.Split(list, ",") {
-		to, err := address("to", text)
+		to, err := parseMailAddress("to", text)
 		if err != nil {
 			return nil, err
 		}
@@ -104,8 +107,9 @@ func recipients(list string) ([]string, error) {
 	return all, nil
 }
 
-// address returns the mail address in text, the query value of key. An unescaped + in a query means a space.
-func address(key, text string) (string, error) {
+// parseMailAddress returns the mail address in text, the query value of key. It turns spaces back into plus signs, because
+// the decoding of the query has turned an unescaped + into a space.
+func parseMailAddress(key, text string) (string, error) {
 	a, err := mail.ParseAddress(strings.ReplaceAll(text, " ", "+"))
 	if err != nil || a.Name != "" {
 		return "", remedy.Add(fmt.Errorf("%s: missing or not a mail address", key), "expected ?from=buoy@example.com&to=ops@example.com")
@@ -113,9 +117,10 @@ func address(key, text string) (string, error) {
 	return a.Address, nil
 }
 
-func port(u *url.URL, def int) (int, error) {
+// parsePort returns the port of u, or defaultPort if u has no port.
+func parsePort(u *url.URL, defaultPort int) (int, error) {
 	if u.Port() == "" {
-		return def, nil
+		return defaultPort, nil
 	}
 	n, err := strconv.ParseUint(u.Port(), 10, 16)
 	if err != nil || n == 0 {
@@ -131,7 +136,7 @@ var slackToken = regexp.MustCompile(`^slack://(?:hook:([A-Z0-9]+)-([A-Z0-9]+)-([
 // slackBase is the common part of the URLs of Slack's webhooks.
 const slackBase = "https://hooks.slack.com/services/"
 
-func parseSlack(raw string) (target, error) {
+func parseSlackURL(raw string) (target, error) {
 	m := slackToken.FindStringSubmatch(raw)
 	if m == nil {
 		return nil, errors.New("expected slack://T000/B000/XXXX for the webhook https://hooks.slack.com/services/T000/B000/XXXX")
@@ -141,20 +146,20 @@ func parseSlack(raw string) (target, error) {
 		parts = m[4:7]
 	}
 	address := slackBase + strings.Join(parts, "/")
-	return &webhook{"slack://hooks.slack.com", address, slackBody, redactor(append(parts, address)...)}, nil
+	return &webhook{"slack://hooks.slack.com", address, slackBody, newRedactor(append(parts, address)...)}, nil
 }
 
-func parseGeneric(u *url.URL) (target, error) {
+func parseGenericURL(u *url.URL) (target, error) {
 	if u.Hostname() == "" || u.Fragment != "" {
 		return nil, errors.New("expected generic+https://host/path")
 	}
-	if _, err := port(u, 443); err != nil {
+	if _, err := parsePort(u, 443); err != nil {
 		return nil, err
 	}
 	name := u.Scheme + "://" + u.Host
 	to := *u
 	to.Scheme = strings.TrimPrefix(u.Scheme, "generic+")
-	// What may be secret: all but the scheme and the host.
+	// Everything but the scheme and the host may be secret.
 	secrets := []string{to.String(), to.RequestURI(), strings.Trim(to.Path, "/"), to.RawQuery}
 	secrets = append(secrets, strings.Split(to.EscapedPath(), "/")...)
 	for _, values := range to.Query() {
@@ -163,15 +168,15 @@ func parseGeneric(u *url.URL) (target, error) {
 	if password, ok := u.User.Password(); ok {
 		secrets = append(secrets, password, u.User.String())
 	}
-	return &webhook{name, to.String(), genericBody, redactor(secrets...)}, nil
+	return &webhook{name, to.String(), genericBody, newRedactor(secrets...)}, nil
 }
 
-// maxAnswer is how many characters of a server's answer are shown, with buoy's words around it.
+// maxAnswer is the maximum length, in characters, of a message that quotes a server's answer.
 const maxAnswer = 600
 
-// redactor returns a function that replaces secrets in the errors of servers and libraries. Secrets of
-// fewer than four bytes stay, because they would match other text. A server's words also become one printable line.
-func redactor(secrets ...string) func(error) error {
+// newRedactor returns a function that replaces secrets in the errors of servers and libraries, and makes each error one
+// printable line. Secrets of fewer than four bytes stay, because they would match other text.
+func newRedactor(secrets ...string) func(error) error {
 	var pairs []string
 	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) })
 	for _, s := range secrets {

@@ -32,10 +32,10 @@ func slackBody(m message) any {
 // slackEscapes escapes Slack's markup for links and mentions.
 var slackEscapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 
-func (w *webhook) name() string { return w.label }
+func (w *webhook) displayName() string { return w.label }
 
-// send posts m. An answer other than 2xx is an error.
-func (w *webhook) send(ctx context.Context, m message) (string, error) {
+// sendMessage posts m. An answer other than 2xx is an error.
+func (w *webhook) sendMessage(ctx context.Context, m message) (string, error) {
 	body, err := json.Marshal(w.body(m))
 	if err != nil {
 		return "", err
@@ -46,7 +46,7 @@ func (w *webhook) send(ctx context.Context, m message) (string, error) {
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "buoy")
-	proxy, err := proxyFor(req)
+	proxy, err := selectProxy(req)
 	if err != nil {
 		return "", err
 	}
@@ -58,13 +58,13 @@ func (w *webhook) send(ctx context.Context, m message) (string, error) {
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return "", through(proxy, w.redact(err))
+		return "", explainProxy(proxy, w.redact(err))
 	}
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 200))
 	answer := w.redact(fmt.Errorf("%s answered %s: %q", w.label, resp.Status, text))
 	if resp.StatusCode/100 != 2 {
-		return "", through(proxy, answer)
+		return "", explainProxy(proxy, answer)
 	}
 	return answer.Error(), nil
 }

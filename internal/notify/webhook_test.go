@@ -40,11 +40,11 @@ func hookServer(t *testing.T, status int, text string) (*httptest.Server, chan r
 
 func TestGenericWebhook(t *testing.T) {
 	s, got := hookServer(t, 204, "")
-	to, err := parse("generic+" + s.URL + "/alert/tokentoken?key=hushhush")
+	to, err := parseTarget("generic+" + s.URL + "/alert/tokentoken?key=hushhush")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := to.send(t.Context(), testMessage); err != nil {
+	if _, err := to.sendMessage(t.Context(), testMessage); err != nil {
 		t.Fatal(err)
 	}
 	r := <-got
@@ -65,7 +65,7 @@ func TestGenericWebhook(t *testing.T) {
 func TestSlack(t *testing.T) {
 	for _, url := range []string{"slack://T0ABCDEFG/B0ABCDEFG/abcdEFGH0123456789abcdef", "slack://hook:T0ABCDEFG-B0ABCDEFG-abcdEFGH0123456789abcdef@webhook"} {
 		s, got := hookServer(t, 200, "ok")
-		to, err := parse(url)
+		to, err := parseTarget(url)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +76,7 @@ func TestSlack(t *testing.T) {
 		hook.url = s.URL
 		m := testMessage
 		m.Title += " <!channel> & co"
-		if _, err := to.send(t.Context(), m); err != nil {
+		if _, err := to.sendMessage(t.Context(), m); err != nil {
 			t.Fatal(err)
 		}
 		want := "*buoy web: lb1 has taken 203.0.113.10 from lb2 &lt;!channel&gt; &amp; co*\n" + testMessage.Text
@@ -92,11 +92,11 @@ func TestWebhookErrorsHoldNoSecret(t *testing.T) {
 		403: "bad token tokentoken", 500: "at /alert/tokentoken?key=hushhush", 302: "", 404: "no_service",
 	} {
 		s, got := hookServer(t, status, text)
-		to, err := parse("generic+" + s.URL + "/alert/tokentoken?key=hushhush")
+		to, err := parseTarget("generic+" + s.URL + "/alert/tokentoken?key=hushhush")
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = to.send(t.Context(), testMessage)
+		_, err = to.sendMessage(t.Context(), testMessage)
 		checkRedacted(t, err, http.StatusText(status))
 		<-got
 		select {
@@ -105,13 +105,13 @@ func TestWebhookErrorsHoldNoSecret(t *testing.T) {
 		default:
 		}
 		s.Close()
-		_, err = to.send(t.Context(), testMessage)
+		_, err = to.sendMessage(t.Context(), testMessage)
 		checkRedacted(t, err, "refused")
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		_, err = to.send(ctx, testMessage)
+		_, err = to.sendMessage(ctx, testMessage)
 		checkRedacted(t, err, "canceled")
-		if name := to.name(); strings.Contains(name, "alert") || !strings.HasPrefix(name, "generic+http://127.0.0.1:") {
+		if name := to.displayName(); strings.Contains(name, "alert") || !strings.HasPrefix(name, "generic+http://127.0.0.1:") {
 			t.Errorf("name %q", name)
 		}
 	}
