@@ -11,8 +11,8 @@ import (
 
 // Change is a key that differs between two configurations.
 type Change struct {
-	Key string // as in the file: node.listen
-	// Old and New are the values as text. They are empty if a running daemon can apply them and they are long.
+	Key string // the full name, such as node.listen
+	// Old and New are the values as text. Both are empty for a list that a running daemon can apply: lists are long.
 	Old, New string
 	// Live is true if a running daemon can apply the change. Otherwise it needs a restart.
 	Live bool
@@ -26,11 +26,12 @@ func (c Change) String() string {
 	return fmt.Sprintf("%s: %s -> %s", c.Key, c.Old, c.New)
 }
 
-// Changes returns what differs in next, in the order of the file.
+// Changes returns the keys whose values differ between c and next, in the order of listSettings.
 func (c *Config) Changes(next *Config) []Change {
-	before, after := c.settings(), next.settings()
-	if c.Provider.Kind == next.Provider.Kind { // else the kind is the only change to report
-		before, after = append(before, c.Provider.settings()...), append(after, next.Provider.settings()...)
+	before, after := c.listSettings(), next.listSettings()
+	if c.Provider.Kind == next.Provider.Kind { // Otherwise the kind is the only change of the provider to report.
+		before = append(before, c.Provider.listSettings()...)
+		after = append(after, next.Provider.listSettings()...)
 	}
 	var changes []Change
 	for i, was := range before {
@@ -38,7 +39,7 @@ func (c *Config) Changes(next *Config) []Change {
 		if reflect.DeepEqual(was.value, is.value) {
 			continue
 		}
-		changes = append(changes, Change{Key: was.key, Old: was.text(), New: is.text(), Live: was.live})
+		changes = append(changes, Change{Key: was.key, Old: was.formatValue(), New: is.formatValue(), Live: was.live})
 	}
 	return changes
 }
@@ -50,102 +51,104 @@ type setting struct {
 	live  bool
 }
 
+// The values of setting.live.
 const (
-	live    = true
-	restart = false
+	appliesLive  = true
+	needsRestart = false
 )
 
-func (s setting) text() string {
+// formatValue returns the value for a Change, without secrets. It returns "" for a list that a running daemon can apply.
+func (s setting) formatValue() string {
 	if s.live && reflect.ValueOf(s.value).Kind() == reflect.Slice {
 		return ""
 	}
 	return Printable(fmt.Sprint(s.value))
 }
 
-// settings returns all keys except those of the provider.
-func (c *Config) settings() []setting {
-	own, trust := TLS{}, "none"
+// listSettings returns all keys with their values, except the keys inside the provider's section.
+func (c *Config) listSettings() []setting {
+	files, tlsState := TLS{}, "none"
 	if c.TLS != nil {
-		own, trust = *c.TLS, "given"
+		files, tlsState = *c.TLS, "given"
 	}
 	return []setting{
-		{"cluster", c.Cluster, restart},
-		{"node.id", c.Node.ID, restart},
-		{"node.listen", c.Node.Listen, restart},
-		{"node.allow_public_listen", c.Node.AllowPublicListen, live}, // only a check of the addresses
-		{"node.advertise", c.Node.Advertise, restart},
-		{"node.role", c.Node.Role, restart},
-		{"node.data_dir", c.Node.DataDir, restart},
-		{"secret_file", c.SecretFile, live},
-		{"tls", trust, restart},
-		{"tls.cert_file", own.CertFile, live},
-		{"tls.key_file", own.KeyFile, live},
-		{"tls.ca_file", own.CAFile, live},
-		{"socket", c.Socket, restart},
-		{"http", cmp.Or(c.HTTP, "off"), restart},
-		{"bootstrap_expect", c.BootstrapExpect, live}, // members do not use it
-		{"peers", c.Peers, live},
-		{"priority", c.Priority, live},
-		{"preempt", c.Preempt, live},
-		{"preempt_delay", c.PreemptDelay, live},
-		{"restart_grace", c.RestartGrace, live},
-		{"remove_after", c.RemoveAfter, live},
-		{"ports", c.Ports, live},
-		{"outside", c.Outside, live},
-		{"bridge.move_after", c.Bridge.MoveAfter, live},
-		{"bridge.client_address", c.Bridge.ClientAddress, live}, // the daemon does not use it
-		{"timing.heartbeat", c.Timing.Heartbeat, restart},
-		{"timing.election", c.Timing.Election, restart},
-		{"timing.lease", c.Timing.Lease, restart},
-		{"floating_ips", c.FloatingIPs, restart},
-		{"spread", c.Spread, restart},
-		{"checks", c.Checks, live},
-		{"hooks.on_master", c.Hooks.OnMaster, live},
-		{"hooks.on_backup", c.Hooks.OnBackup, live},
-		{"hooks.on_fault", c.Hooks.OnFault, live},
-		{"hooks.on_stop", c.Hooks.OnStop, live},
-		{"hooks.notify", c.Hooks.Notify, live},
-		{"hooks.timeout", c.Hooks.Timeout, live},
-		{"alerts", c.Alerts, live},
-		{"log.level", c.Log.Level, live},
-		{"log.format", c.Log.Format, restart},
-		{"provider", cmp.Or(c.Provider.Kind, "none"), restart},
+		{"cluster", c.Cluster, needsRestart},
+		{"node.id", c.Node.ID, needsRestart},
+		{"node.listen", c.Node.Listen, needsRestart},
+		{"node.allow_public_listen", c.Node.AllowPublicListen, appliesLive}, // It only affects the validation of this file.
+		{"node.advertise", c.Node.Advertise, needsRestart},
+		{"node.role", c.Node.Role, needsRestart},
+		{"node.data_dir", c.Node.DataDir, needsRestart},
+		{"secret_file", c.SecretFile, appliesLive},
+		{"tls", tlsState, needsRestart},
+		{"tls.cert_file", files.CertFile, appliesLive},
+		{"tls.key_file", files.KeyFile, appliesLive},
+		{"tls.ca_file", files.CAFile, appliesLive},
+		{"socket", c.Socket, needsRestart},
+		{"http", cmp.Or(c.HTTP, "off"), needsRestart},
+		{"bootstrap_expect", c.BootstrapExpect, appliesLive}, // A node ignores it once it is a member.
+		{"peers", c.Peers, appliesLive},
+		{"priority", c.Priority, appliesLive},
+		{"preempt", c.Preempt, appliesLive},
+		{"preempt_delay", c.PreemptDelay, appliesLive},
+		{"restart_grace", c.RestartGrace, appliesLive},
+		{"remove_after", c.RemoveAfter, appliesLive},
+		{"ports", c.Ports, appliesLive},
+		{"outside", c.Outside, appliesLive},
+		{"bridge.move_after", c.Bridge.MoveAfter, appliesLive},
+		{"bridge.client_address", c.Bridge.ClientAddress, appliesLive}, // Only `buoy bridge` uses it.
+		{"timing.heartbeat", c.Timing.Heartbeat, needsRestart},
+		{"timing.election", c.Timing.Election, needsRestart},
+		{"timing.lease", c.Timing.Lease, needsRestart},
+		{"floating_ips", c.FloatingIPs, needsRestart},
+		{"spread", c.Spread, needsRestart},
+		{"checks", c.Checks, appliesLive},
+		{"hooks.on_master", c.Hooks.OnMaster, appliesLive},
+		{"hooks.on_backup", c.Hooks.OnBackup, appliesLive},
+		{"hooks.on_fault", c.Hooks.OnFault, appliesLive},
+		{"hooks.on_stop", c.Hooks.OnStop, appliesLive},
+		{"hooks.notify", c.Hooks.Notify, appliesLive},
+		{"hooks.timeout", c.Hooks.Timeout, appliesLive},
+		{"alerts", c.Alerts, appliesLive},
+		{"log.level", c.Log.Level, appliesLive},
+		{"log.format", c.Log.Format, needsRestart},
+		{"provider", cmp.Or(c.Provider.Kind, "none"), needsRestart},
 	}
 }
 
-// settings returns the keys of the provider's kind.
-func (p Provider) settings() []setting {
+// listSettings returns the keys of the configured provider with their values.
+func (p Provider) listSettings() []setting {
 	var keys []setting
 	switch {
 	case p.Cloud != nil:
 		c := p.Cloud
 		keys = []setting{
-			{"token_file", c.TokenFile, restart},
-			{clouds.Of(p.Kind).IDKey, orAuto(c.Instance), restart},
-			{"api_url", c.APIURL, restart},
-			{"metadata_url", c.MetadataURL, restart},
+			{"token_file", c.TokenFile, needsRestart},
+			{clouds.Of(p.Kind).IDKey, formatInstance(c.Instance), needsRestart},
+			{"api_url", c.APIURL, needsRestart},
+			{"metadata_url", c.MetadataURL, needsRestart},
 		}
 	case p.Command != nil:
 		c := p.Command
 		keys = []setting{
-			{"claim", c.Claim, restart},
-			{"holder", c.Holder, restart},
-			{"instance", c.Instance, restart},
-			{"timeout", c.Timeout, restart},
+			{"claim", c.Claim, needsRestart},
+			{"holder", c.Holder, needsRestart},
+			{"instance", c.Instance, needsRestart},
+			{"timeout", c.Timeout, needsRestart},
 		}
 	case p.Layer2 != nil:
-		keys = []setting{{"interface", p.Layer2.Interface, restart}}
+		keys = []setting{{"interface", p.Layer2.Interface, needsRestart}}
 	default:
 		return nil
 	}
-	keys = append(keys, setting{"verify_interval", p.VerifyInterval, restart})
+	keys = append(keys, setting{"verify_interval", p.VerifyInterval, needsRestart})
 	for i := range keys {
 		keys[i].key = "provider." + p.Kind + "." + keys[i].key
 	}
 	return keys
 }
 
-func orAuto(id int64) string {
+func formatInstance(id int64) string {
 	if id == 0 {
 		return "auto"
 	}

@@ -128,9 +128,9 @@ func TestDocumentedTable(t *testing.T) {
 			documented[strings.Trim(key, "`")] = m[2]
 		}
 	}
-	known := mustParse(t, minimal).settings()
+	known := mustParse(t, minimal).listSettings()
 	for kind := range providersOf {
-		known = append(known, withProvider(t, kind).Provider.settings()...)
+		known = append(known, withProvider(t, kind).Provider.listSettings()...)
 	}
 	for _, s := range known {
 		want := "restart"

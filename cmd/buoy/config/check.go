@@ -16,66 +16,68 @@ import (
 
 // The limits of a check's settings.
 const (
-	ShortestInterval = 20 * time.Millisecond
-	LongestInterval  = time.Hour
-	ShortestTimeout  = 10 * time.Millisecond
-	LongestTimeout   = time.Minute
-	MaxRiseFall      = 100 // of rise and of fall
-	MaxWeight        = 253 // either way
-	// LongestDetection is the longest fall x interval of a check without a weight. Later detection is useless.
-	LongestDetection = 30 * time.Second
+	MinInterval = 20 * time.Millisecond
+	MaxInterval = time.Hour
+	MinTimeout  = 10 * time.Millisecond
+	MaxTimeout  = time.Minute
+	MaxRiseFall = 100 // the limit of both rise and fall
+	MaxWeight   = 253 // the limit of both positive and negative weights
+	// MaxDetection is the limit of fall x interval for a check without a weight. A failure that counts later than this makes
+	// the check useless.
+	MaxDetection = 30 * time.Second
 )
 
-// reloadTimeout is the shortest timeout of the haproxy kind that covers a reload: while the old process stops, the
-// check asks again until the new one answers.
-const reloadTimeout = 100 * time.Millisecond
+// minTimeoutForReload is the shortest timeout with which a haproxy check survives a reload. While the old process stops,
+// the check retries until the new process answers.
+const minTimeoutForReload = 100 * time.Millisecond
 
-// kinds are ordered as in error messages.
-var kinds = []string{"haproxy", "http", "tcp", "process", "command"}
+// checkKinds lists the kinds of health checks, in the order in which error messages name them.
+var checkKinds = []string{"haproxy", "http", "tcp", "process", "command"}
 
-// CheckDefaults has the default times and counts of each kind. doc.go has the reasons.
+// CheckDefaults holds the default interval, timeout, rise and fall of each kind of check. doc.go gives the reasons.
 var CheckDefaults = map[string]Check{
 	"haproxy": {Interval: 200 * time.Millisecond, Timeout: 250 * time.Millisecond, Rise: 2, Fall: 2},
 	"http":    {Interval: 500 * time.Millisecond, Timeout: 500 * time.Millisecond, Rise: 2, Fall: 2},
 	"tcp":     {Interval: 500 * time.Millisecond, Timeout: 500 * time.Millisecond, Rise: 2, Fall: 2},
 	"process": {Interval: 200 * time.Millisecond, Timeout: 250 * time.Millisecond, Rise: 2, Fall: 1},
-	"command": {Interval: 2 * time.Second, Rise: 1, Fall: 1}, // its timeout is the interval
+	"command": {Interval: 2 * time.Second, Rise: 1, Fall: 1}, // The timeout defaults to the interval.
 }
 
-var checkName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,32}$`)
+var checkNamePattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,32}$`)
 
-// MaxChecks is limited because the results of all checks must fit into one entry of raft's log (fsm.MaxCommand).
+// MaxChecks is the largest number of checks. The results of all checks must fit into one entry of Raft's log
+// (fsm.MaxCommand).
 const MaxChecks = 32
 
-// checks reads the list of checks. Without a list, a balancer checks the local HAProxy.
-func (s *section) checks(witness bool) []Check {
-	nodes, given := s.list("checks")
+// readChecks reads the list of checks. Without a list, a balancer checks the local HAProxy.
+func (s *section) readChecks(witness bool) []Check {
+	nodes, given := s.readListNodes("checks")
 	switch {
 	case !given && witness:
 		return nil
 	case !given:
-		standard := s.section("checks[0]", nil, s.at("checks"))
+		standard := s.newSection("checks[0]", nil, s.findKeyPosition("checks"))
 		standard.entries["haproxy"] = entry{key: standard.start}
-		s.warn(standard.start, giveMonitor, noMonitor, "checks, by default")
-		return []Check{standard.check()}
+		s.addWarning(standard.start, noMonitorRemedy, noMonitorWarning, "checks, by default")
+		return []Check{standard.readCheck()}
 	case len(nodes) > MaxChecks:
-		s.fail(s.at("checks"), "checks: found %d; allowed: at most %d", len(nodes), MaxChecks)
+		s.addProblem(s.findKeyPosition("checks"), "checks: found %d; allowed: at most %d", len(nodes), MaxChecks)
 		return nil
 	case witness && len(nodes) > 0:
-		s.warn(s.at("checks"), "", "checks: a witness never holds the address, so they have no effect")
+		s.addWarning(s.findKeyPosition("checks"), "", "checks: a witness never holds the address, so they have no effect")
 	case !witness && len(nodes) == 0:
-		s.warn(s.at("checks"), "", "checks: none: the address will not move when HAProxy fails")
+		s.addWarning(s.findKeyPosition("checks"), "", "checks: none: the address will not move when HAProxy fails")
 	}
 	lines := map[string]int{}
 	var checks []Check
 	for i, n := range nodes {
-		item := s.section(fmt.Sprintf("checks[%d]", i), n, at(n))
-		check := item.check()
+		item := s.newSection(fmt.Sprintf("checks[%d]", i), n, findPosition(n))
+		check := item.readCheck()
 		if check.HAProxy != nil && check.HAProxy.Monitor == "" {
-			s.warn(item.at("haproxy"), giveMonitor, noMonitor, item.path)
+			s.addWarning(item.findKeyPosition("haproxy"), noMonitorRemedy, noMonitorWarning, item.path)
 		}
 		if first, twice := lines[check.Name]; twice && check.Name != "" {
-			item.fail(item.at("name"), "%s: %q is the name of the check on line %d already; give each its own", item.name("name"), check.Name, first)
+			item.addProblem(item.findKeyPosition("name"), "%s: %q is the name of the check on line %d already; give each its own", item.qualifyKey("name"), check.Name, first)
 		}
 		lines[check.Name] = item.start.Line
 		checks = append(checks, check)
@@ -83,101 +85,103 @@ func (s *section) checks(witness bool) []Check {
 	return checks
 }
 
-// check reads one element.
-func (s *section) check() Check {
-	kind := s.kind(kinds)
+// readCheck reads one element of the list of checks.
+func (s *section) readCheck() Check {
+	kind := s.readKind(checkKinds)
 	defaults := CheckDefaults[kind]
 	check := Check{
-		Name:     s.text("name", kind, "1 to 32 letters, digits, dots, - and _", checkName.MatchString),
-		Interval: s.duration("interval", defaults.Interval, ShortestInterval, LongestInterval),
-		Rise:     s.integer("rise", defaults.Rise, 1, MaxRiseFall),
-		Fall:     s.integer("fall", defaults.Fall, 1, MaxRiseFall),
-		Weight:   s.integer("weight", 0, -MaxWeight, MaxWeight),
-		Reverse:  s.boolean("reverse", false),
-		InitFail: s.boolean("init_fail", false),
+		Name:     s.readString("name", kind, "1 to 32 letters, digits, dots, - and _", checkNamePattern.MatchString),
+		Interval: s.readDuration("interval", defaults.Interval, MinInterval, MaxInterval),
+		Rise:     s.readInt("rise", defaults.Rise, 1, MaxRiseFall),
+		Fall:     s.readInt("fall", defaults.Fall, 1, MaxRiseFall),
+		Weight:   s.readInt("weight", 0, -MaxWeight, MaxWeight),
+		Reverse:  s.readBool("reverse", false),
+		InitFail: s.readBool("init_fail", false),
 	}
-	check.Timeout = s.duration("timeout", cmp.Or(defaults.Timeout, min(check.Interval, LongestTimeout)), ShortestTimeout, LongestTimeout)
-	s.target(kind, &check)
-	s.checkKeys(&check, kind)
+	check.Timeout = s.readDuration("timeout", cmp.Or(defaults.Timeout, min(check.Interval, MaxTimeout)), MinTimeout, MaxTimeout)
+	s.readCheckTarget(kind, &check)
+	s.validateCheck(&check, kind)
 	return check
 }
 
-// target reads the target of the check, the value of kind.
-func (s *section) target(kind string, check *Check) {
+// readCheckTarget reads what the check tests, which is the value of the key that names its kind, into check.
+func (s *section) readCheckTarget(kind string, check *Check) {
 	switch kind {
 	case "haproxy":
-		check.HAProxy = s.child(kind).haproxy()
+		check.HAProxy = s.readSection(kind).readHAProxyCheck()
 	case "http":
-		check.HTTP = s.child(kind).httpCheck()
+		check.HTTP = s.readSection(kind).readHTTPCheck()
 	case "tcp":
-		target := s.child(kind)
-		check.TCP = &TCPCheck{Address: target.text("address", "", "host:port, such as 127.0.0.1:80 or \"[::1]:80\"", IsHostPort)}
-		target.require("address", "host:port")
+		target := s.readSection(kind)
+		check.TCP = &TCPCheck{Address: target.readString("address", "", "host:port, such as 127.0.0.1:80 or \"[::1]:80\"", IsHostPort)}
+		target.requireKey("address", "host:port")
 	case "process":
-		check.Process = s.child(kind).process()
+		check.Process = s.readSection(kind).readProcessCheck()
 	case "command":
-		check.Command = &CommandCheck{Command: s.argv(kind)}
-		s.require(kind, "[/absolute/path/of/the/program, argument, ...]")
+		check.Command = &CommandCheck{Command: s.readArgv(kind)}
+		s.requireKey(kind, "[/absolute/path/of/the/program, argument, ...]")
 	}
 }
 
-func (s *section) haproxy() *HAProxyCheck {
+func (s *section) readHAProxyCheck() *HAProxyCheck {
 	h := &HAProxyCheck{
-		Socket:     s.socket("socket", "/run/haproxy/admin.sock"),
-		Monitor:    s.monitor("monitor"),
-		SoftWeight: s.softWeight(),
+		Socket:     s.readSocketPath("socket", "/run/haproxy/admin.sock"),
+		Monitor:    s.readMonitor("monitor"),
+		SoftWeight: s.readSoftWeight(),
 	}
-	h.Request = s.request(h.Monitor)
-	h.MonitorOptional = s.boolean("monitor_optional", false)
+	h.Request = s.readRequest(h.Monitor)
+	h.MonitorOptional = s.readBool("monitor_optional", false)
 	if h.MonitorOptional && !strings.HasPrefix(h.Monitor, "http") {
-		s.warn(s.at("monitor_optional"), "", "%s: has no effect without a URL as monitor", s.name("monitor_optional"))
+		s.addWarning(s.findKeyPosition("monitor_optional"), "", "%s: has no effect without a URL as monitor", s.qualifyKey("monitor_optional"))
 	}
 	return h
 }
 
-func (s *section) softWeight() int {
-	weight := s.integer("soft_weight", -20, -MaxWeight, 0)
-	if s.has("soft_weight") { // the default needs no warning
-		s.checkWeight("soft_weight", weight, false)
+// readSoftWeight reads soft_weight, by which the priority drops while HAProxy has no usable backend.
+func (s *section) readSoftWeight() int {
+	weight := s.readInt("soft_weight", -20, -MaxWeight, 0)
+	if s.hasValue("soft_weight") { // The default needs no warning.
+		s.warnAboutUselessWeight("soft_weight", weight, false)
 	}
 	return weight
 }
 
-func (s *section) httpCheck() *HTTPCheck {
-	h := &HTTPCheck{URL: s.url("url", ""), Status: s.statuses("status"), SoftStatus: s.statuses("soft_status")}
-	s.require("url", "the URL to ask, such as http://127.0.0.1:80/health")
-	h.Request = s.request(h.URL)
-	switch weight := s.softWeight(); {
+func (s *section) readHTTPCheck() *HTTPCheck {
+	h := &HTTPCheck{URL: s.readURL("url", ""), Status: s.readStatuses("status"), SoftStatus: s.readStatuses("soft_status")}
+	s.requireKey("url", "the URL to ask, such as http://127.0.0.1:80/health")
+	h.Request = s.readRequest(h.URL)
+	switch weight := s.readSoftWeight(); {
 	case len(h.SoftStatus) > 0:
 		h.SoftWeight = weight
-	case s.has("soft_weight"):
-		s.warn(s.at("soft_weight"), "", "%s: has no effect without soft_status", s.name("soft_weight"))
+	case s.hasValue("soft_weight"):
+		s.addWarning(s.findKeyPosition("soft_weight"), "", "%s: has no effect without soft_status", s.qualifyKey("soft_weight"))
 	}
 	for _, status := range h.SoftStatus {
 		if slices.Contains(h.Status, status) {
-			s.fail(s.at("soft_status"), "%s: %d is in status, too; keep one", s.name("soft_status"), status)
+			s.addProblem(s.findKeyPosition("soft_status"), "%s: %d is in status, too; keep one", s.qualifyKey("soft_status"), status)
 		}
 	}
 	return h
 }
 
-func (s *section) statuses(key string) []int {
-	return elements(s, key, func(n ast.Node) (int, string) {
-		if status, ok := integerOf(n); ok && status >= 100 && status <= 599 {
+// readStatuses reads a list of HTTP status codes.
+func (s *section) readStatuses(key string) []int {
+	return readList(s, key, func(n ast.Node) (int, string) {
+		if status, ok := asInt(n); ok && status >= 100 && status <= 599 {
 			return status, ""
 		}
 		return 0, "100..599"
 	})
 }
 
-func (s *section) process() *ProcessCheck {
+func (s *section) readProcessCheck() *ProcessCheck {
 	p := &ProcessCheck{
-		// The kernel stores 15 bytes of a name (comm in proc(5)), so a longer one never matches.
-		Name:    s.text("name", "", "the name that `ps -o comm` shows, at most 15 bytes", func(v string) bool { return len(v) <= 15 && !strings.Contains(v, "/") }),
-		PIDFile: s.text("pidfile", "", "an absolute path of a file, such as /run/haproxy.pid", path.IsAbs),
+		// The kernel stores 15 bytes of a name (comm in proc(5)), so a longer name never matches.
+		Name:    s.readString("name", "", "the name that `ps -o comm` shows, at most 15 bytes", func(v string) bool { return len(v) <= 15 && !strings.Contains(v, "/") }),
+		PIDFile: s.readString("pidfile", "", "an absolute path of a file, such as /run/haproxy.pid", path.IsAbs),
 	}
-	if !s.has("pidfile") {
-		s.require("name", "the name of the program, pidfile, or both")
+	if !s.hasValue("pidfile") {
+		s.requireKey("name", "the name of the program, pidfile, or both")
 	}
 	return p
 }
@@ -189,40 +193,42 @@ func IsHostPort(v string) bool {
 	return err == nil && host != "" && perr == nil && n > 0
 }
 
-// noMonitor is the warning for a check of the stats socket alone, and giveMonitor its remedy.
+// The warning for a haproxy check that uses only the stats socket, and the remedy of that warning.
 const (
-	noMonitor   = "%s: kind haproxy without monitor: a stats socket whose slots are taken looks like a hang, and a disabled frontend goes unnoticed"
-	giveMonitor = "give a monitor-uri as in /usr/share/doc/buoy/examples/haproxy.cfg"
+	noMonitorWarning = "%s: kind haproxy without monitor: a stats socket whose slots are taken looks like a hang, and a disabled frontend goes unnoticed"
+	noMonitorRemedy  = "give a monitor-uri as in /usr/share/doc/buoy/examples/haproxy.cfg"
 )
 
-// checkKeys checks the rules between the keys of a check.
-func (s *section) checkKeys(c *Check, kind string) {
+// validateCheck applies the rules that involve several keys of a check.
+func (s *section) validateCheck(c *Check, kind string) {
 	if c.InitFail && kind != "command" {
-		s.fail(s.at("init_fail"), "%s: allowed only for kind command; the other kinds count as failing until their first success anyway", s.name("init_fail"))
+		s.addProblem(s.findKeyPosition("init_fail"), "%s: allowed only for kind command; the other kinds count as failing until their first success anyway", s.qualifyKey("init_fail"))
 	}
-	if slow := time.Duration(c.Fall) * c.Interval; slow > LongestDetection {
+	if slow := time.Duration(c.Fall) * c.Interval; slow > MaxDetection {
 		const rule = "%s: fall %d x interval %s = %s until a failure counts"
 		if c.Weight == 0 {
-			s.fail(s.at("interval"), rule+"; allowed for weight 0: at most %s", s.path, c.Fall, FormatDuration(c.Interval), FormatDuration(slow), FormatDuration(LongestDetection))
+			s.addProblem(s.findKeyPosition("interval"), rule+"; allowed for weight 0: at most %s", s.path, c.Fall, FormatDuration(c.Interval), FormatDuration(slow), FormatDuration(MaxDetection))
 		} else {
-			s.warn(s.at("interval"), "", rule, s.path, c.Fall, FormatDuration(c.Interval), FormatDuration(slow))
+			s.addWarning(s.findKeyPosition("interval"), "", rule, s.path, c.Fall, FormatDuration(c.Interval), FormatDuration(slow))
 		}
 	}
-	s.checkWeight("weight", c.Weight, (c.Weight > 0) != c.Reverse)
-	if c.HAProxy != nil && c.Timeout < reloadTimeout {
-		s.warn(s.at("timeout"), "give at least "+FormatDuration(reloadTimeout),
-			"%s: %s leaves no time to retry while HAProxy reloads: reloads count as failures", s.name("timeout"), FormatDuration(c.Timeout))
+	s.warnAboutUselessWeight("weight", c.Weight, (c.Weight > 0) != c.Reverse)
+	if c.HAProxy != nil && c.Timeout < minTimeoutForReload {
+		s.addWarning(s.findKeyPosition("timeout"), "give at least "+FormatDuration(minTimeoutForReload),
+			"%s: %s leaves no time to retry while HAProxy reloads: reloads count as failures", s.qualifyKey("timeout"), FormatDuration(c.Timeout))
 	}
 }
 
-// checkWeight warns about a weight that can never move the address, because the effective priority stays within 1..254
-// like in keepalived. raises is true if the weight can only raise the priority.
-func (s *section) checkWeight(key string, weight int, raises bool) {
+// warnAboutUselessWeight warns about a weight that can never move the address, because the effective priority stays
+// within 1..254, as in keepalived. raises is true if the weight can only raise the priority.
+func (s *section) warnAboutUselessWeight(key string, weight int, raises bool) {
+	if weight == 0 {
+		return
+	}
 	switch {
-	case weight == 0:
 	case s.priority == 255:
-		s.warn(s.at(key), "", "%s: has no effect: priority 255 ignores weights", s.name(key))
+		s.addWarning(s.findKeyPosition(key), "", "%s: has no effect: priority 255 ignores weights", s.qualifyKey(key))
 	case s.priority == 254 && raises, s.priority == 1 && !raises:
-		s.warn(s.at(key), "", "%s: %+d cannot cause a failover: the priority stays within 1..254 and is already %d", s.name(key), weight, s.priority)
+		s.addWarning(s.findKeyPosition(key), "", "%s: %+d cannot cause a failover: the priority stays within 1..254 and is already %d", s.qualifyKey(key), weight, s.priority)
 	}
 }

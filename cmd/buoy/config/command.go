@@ -11,28 +11,30 @@ import (
 
 const argvAllowed = `[/absolute/path/of/the/program, argument, ...], or the same as one text with spaces; it runs without a shell`
 
-// argv returns a command and its arguments, which are a list, or one text like in keepalived.
-func (s *section) argv(key string) (argv []string) {
-	switch n := s.get(key).(type) {
+// readArgv reads a command and its arguments. They are written as a list or, as in keepalived, as one string.
+func (s *section) readArgv(key string) (argv []string) {
+	switch n := s.readValueNode(key).(type) {
 	case nil:
+		return nil
 	case *ast.SequenceNode:
-		argv = elements(s, key, func(n ast.Node) (text, allowed string) {
-			text, ok := textOf(n)
+		argv = readList(s, key, func(n ast.Node) (text, allowed string) {
+			text, ok := asString(n)
 			if !ok {
-				allowed = "text" + quoteHint(n)
+				allowed = "text" + suggestQuotes(n)
 			}
 			return text, allowed
 		})
 	case *ast.StringNode:
 		var err error
-		if argv, err = SplitCommand(n.Value); err != nil {
-			s.fail(at(n), "%s: found %s: %v; allowed: %s", s.name(key), describe(n), err, argvAllowed)
+		argv, err = SplitCommand(n.Value)
+		if err != nil {
+			s.addProblem(findPosition(n), "%s: found %s: %v; allowed: %s", s.qualifyKey(key), describeNode(n), err, argvAllowed)
 		}
 	default:
-		s.wrong(key, argvAllowed)
+		s.rejectValue(key, argvAllowed)
 	}
 	if len(argv) > 0 && !path.IsAbs(argv[0]) {
-		s.fail(s.at(key), "%s: found %q; allowed: %s", s.name(key), argv, argvAllowed)
+		s.addProblem(s.findKeyPosition(key), "%s: found %q; allowed: %s", s.qualifyKey(key), argv, argvAllowed)
 	}
 	return argv
 }
@@ -41,8 +43,9 @@ func (s *section) argv(key string) (argv []string) {
 // next character. No other character has a meaning, because there is no shell.
 func SplitCommand(line string) (argv []string, err error) {
 	var word strings.Builder
-	var quote rune                  // 0: none is open
-	inside, literal := false, false // inside a word, after a backslash
+	var quote rune   // the open quotation mark, or 0
+	inside := false  // within a word
+	literal := false // after a backslash
 	for _, r := range line {
 		switch {
 		case literal:

@@ -6,54 +6,50 @@ import (
 	"strings"
 )
 
-// Own is what buoy.yaml says about one machine only.
+// Own holds the settings of buoy.yaml that apply to one machine only.
 type Own struct {
-	Node Node // Listen is required; zero fields have their defaults
-	// Socket, Monitor and the two that follow are those of the haproxy check. Without Socket and Monitor, the shared ones
-	// stay.
+	Node Node // Listen is required. Fields that are zero get their defaults.
+	// Socket, Monitor, Insecure and MonitorOptional are keys of the haproxy check. If Socket and Monitor are both empty,
+	// the check stays as it is in the shared configuration.
 	Socket, Monitor string
 	Insecure        bool
 	MonitorOptional bool
-	Ports           []uint16 // on which clients connect; none: the shared ones
+	Ports           []uint16 // the ports that clients connect to; if empty, the shared ports stay
 }
 
-// Compose returns the buoy.yaml of a machine, from the shared part of another one. The result is valid, or the error
-// is an *Error.
+// Compose returns the buoy.yaml of a machine, made of its own settings and of the text that [Config.Share] returned on
+// another machine. If the result is not valid, the error is an *Error.
 func Compose(shared string, o Own) (string, error) {
 	d := &document{name: "the shared configuration"}
-	node := d.mapping([]byte(shared))
-	if err := d.err(); err != nil {
+	node := d.parseYAML([]byte(shared))
+	if err := d.buildError(); err != nil {
 		return "", err
 	}
-	top := treeOf(node).(mapping)
-	top = slices.Insert(top, top.index("cluster")+1, pair{"node", o.node()})
+	top := buildTree(node).(mapping)
+	top = slices.Insert(top, top.findKey("cluster")+1, pair{"node", o.buildNodeSection()})
 	own := o.Node.Listen.Addr()
 	if own.IsUnspecified() {
 		own = o.Node.Advertise.Addr()
 	}
-	eachText(top, func(text string) string { return strings.ReplaceAll(text, ownAddress, hostOf(own)) })
+	replaceStrings(top, func(text string) string { return strings.ReplaceAll(text, addressPlaceholder, formatURLHost(own)) })
 	if o.Socket != "" || o.Monitor != "" {
-		top = o.checkHAProxy(top)
+		top = o.applyToChecks(top)
 	}
 	if len(o.Ports) > 0 {
-		var ports []any
-		for _, p := range o.Ports {
-			ports = append(ports, p)
-		}
-		top = top.with("ports", ports)
+		top = top.withKey("ports", portsToList(o.Ports))
 	}
 	text := top.String()
 	_, err := Parse(d.name, []byte(text))
 	return text, err
 }
 
-// node returns the section node, without defaults.
-func (o Own) node() mapping {
+// buildNodeSection returns the keys of the section "node" whose values differ from the defaults.
+func (o Own) buildNodeSection() mapping {
 	n, keys := o.Node, mapping{}
 	if n.ID != "" {
 		keys = append(keys, pair{"id", n.ID})
 	}
-	keys = append(keys, pair{"listen", shortest(n.Listen)})
+	keys = append(keys, pair{"listen", formatAddrPort(n.Listen)})
 	if n.Advertise.IsValid() && n.Advertise != n.Listen {
 		keys = append(keys, pair{"advertise", n.Advertise.String()})
 	}
@@ -69,41 +65,43 @@ func (o Own) node() mapping {
 	return keys
 }
 
-// shortest returns an address without the default port.
-func shortest(at netip.AddrPort) string {
+// formatAddrPort formats an address, and leaves out the port if it is DefaultPort.
+func formatAddrPort(at netip.AddrPort) string {
 	if at.Port() == DefaultPort {
 		return at.Addr().String()
 	}
 	return at.String()
 }
 
-// checkHAProxy sets what the haproxy checks ask. Without any check, it adds one.
-func (o Own) checkHAProxy(top mapping) mapping {
-	i := top.index("checks")
+// applyToChecks writes the socket and the monitor of o into every haproxy check. If the configuration has no list of
+// checks, it adds a haproxy check.
+func (o Own) applyToChecks(top mapping) mapping {
+	i := top.findKey("checks")
 	if i < 0 || top[i].value == nil {
-		return top.with("checks", []any{mapping{{"haproxy", o.target(nil)}}})
+		return top.withKey("checks", []any{mapping{{"haproxy", o.applyToHAProxyKeys(nil)}}})
 	}
 	checks, _ := top[i].value.([]any)
 	for k, item := range checks {
-		if check, ok := item.(mapping); ok && check.index("haproxy") >= 0 {
-			checks[k] = check.with("haproxy", o.target(check.child("haproxy")))
+		if check, ok := item.(mapping); ok && check.findKey("haproxy") >= 0 {
+			checks[k] = check.withKey("haproxy", o.applyToHAProxyKeys(check.findChild("haproxy")))
 		}
 	}
 	return top
 }
 
-func (o Own) target(keys mapping) mapping {
+// applyToHAProxyKeys returns the keys of one haproxy check with the values that o sets.
+func (o Own) applyToHAProxyKeys(keys mapping) mapping {
 	if o.Socket != "" {
-		keys = keys.with("socket", o.Socket)
+		keys = keys.withKey("socket", o.Socket)
 	}
 	if o.Monitor != "" {
-		keys = keys.with("monitor", o.Monitor).without("insecure", "monitor_optional")
+		keys = keys.withKey("monitor", o.Monitor).withoutKeys("insecure", "monitor_optional")
 	}
 	if o.MonitorOptional {
-		keys = keys.with("monitor_optional", true)
+		keys = keys.withKey("monitor_optional", true)
 	}
 	if o.Insecure {
-		keys = keys.with("insecure", true)
+		keys = keys.withKey("insecure", true)
 	}
 	return keys
 }

@@ -29,36 +29,36 @@ const (
 	RoleWitness  = "witness" // votes, but never holds the address
 )
 
-// Config is one node's configuration: valid and complete, with defaults.
+// Config is the configuration of one node. It is valid, and absent keys have their defaults.
 type Config struct {
 	Cluster string // [a-z0-9-]{1,32}
 	Node    Node
-	// Peers are the addresses at which a node without a cluster looks for one; its own may be among them. If
-	// BootstrapExpect is not 0, they and this node form a new cluster with that many members.
+	// Peers are the addresses at which a node without a cluster looks for members. The list may include this node.
+	// If BootstrapExpect is not 0, the peers and this node form a new cluster with that many members.
 	Peers           []netip.AddrPort
 	BootstrapExpect int    // 0..9
-	SecretFile      string // "": TLS
-	TLS             *TLS   // nil: SecretFile
+	SecretFile      string // empty if TLS is set
+	TLS             *TLS   // nil if SecretFile is set
 	Socket          string
-	HTTP            string // host:port of the read-only listener; "": off
-	Priority        int    // 1..255; 255: the owner
+	HTTP            string // host:port of the read-only listener; empty if it is off
+	Priority        int    // 1..255; 255 marks the owner of the address
 	Preempt         bool
 	PreemptDelay    time.Duration // 0..1000 s
 	RestartGrace    time.Duration // 0..1 min
-	RemoveAfter     time.Duration // 10 min..30 days; 0: never
-	Ports           []uint16      // on which clients reach the balancer, without duplicates
-	Outside         bool          // buoy watches whether clients reach the balancers
+	RemoveAfter     time.Duration // 10 min..30 days; 0 means never
+	Ports           []uint16      // the ports that clients connect to, without duplicates
+	Outside         bool          // whether buoy probes that clients reach the balancers
 	Bridge          Bridge
 	Timing          Timing
 	FloatingIPs     []netip.Addr // at least one, except on a witness
-	Spread          bool         // the addresses are shared among the balancers; else they move together
+	Spread          bool         // whether the balancers share the addresses, which otherwise move together
 	Provider        Provider
 	Checks          []Check // names are unique
 	Hooks           Hooks
-	Alerts          []string // URLs without secrets, and file:PATH of files of URLs
+	Alerts          []string // each is a URL without secrets, or file:PATH for a file that lists URLs
 	Log             Log
 
-	Source string // the text from which this was read
+	Source string // the text from which the configuration was parsed
 	// Warnings are about settings that are allowed but do not have the effect that they seem to have. Each has its file
 	// and line, and perhaps a remedy.
 	Warnings []error
@@ -85,16 +85,17 @@ type Bridge struct {
 // The values of [Bridge.ClientAddress].
 const (
 	ClientAddressKept = "kept"
-	ClientAddressLost = "lost" // also relay to a HAProxy that takes this machine for the client
+	ClientAddressLost = "lost" // also relay to a HAProxy that then sees this machine's address, not the client's
 )
 
 // Timing holds raft's timers, which must be the same on all members.
 type Timing struct{ Heartbeat, Election, Lease time.Duration }
 
-// Provider has at most one of Cloud, Command and Layer2 set; none only on a witness.
+// Provider configures what moves the floating IPs. Exactly one of Cloud, Command and Layer2 is set, except on a witness,
+// which may have no provider.
 type Provider struct {
-	Kind           string        // its name in clouds.All; "": none
-	VerifyInterval time.Duration // how often the leader checks where the addresses are, 5 s..10 min
+	Kind           string        // the provider's name in clouds.All; empty without a provider
+	VerifyInterval time.Duration // how often the leader verifies where the addresses are, 5 s..10 min
 
 	Cloud   *Cloud
 	Command *Command
@@ -104,13 +105,13 @@ type Provider struct {
 // Cloud configures a provider that uses the API of a cloud.
 type Cloud struct {
 	TokenFile           string
-	Instance            int64  // this machine's number; 0: ask the metadata service
-	APIURL, MetadataURL string // end with "/"
+	Instance            int64  // this machine's ID in the cloud; if 0, the metadata service supplies it
+	APIURL, MetadataURL string // both end with "/"
 }
 
 // Command configures an operator's own programs. The arguments of Claim and Holder may contain {ip} and {instance}.
 type Command struct {
-	Claim, Holder []string // Holder nil: the holder is unknown
+	Claim, Holder []string // without Holder, buoy cannot verify who has an address
 	Instance      string
 	Timeout       time.Duration // 100 ms..60 s
 }
@@ -125,8 +126,8 @@ type Check struct {
 	Name              string
 	Interval, Timeout time.Duration // 20 ms..1 h; 10 ms..1 min
 	Rise, Fall        int           // 1..100 results in a row
-	Weight            int           // -253..253; 0: failing means FAULT
-	Reverse, InitFail bool          // keepalived's meaning
+	Weight            int           // -253..253; with 0, a failure means FAULT
+	Reverse, InitFail bool          // as reverse and init_fail in keepalived
 
 	HAProxy *HAProxyCheck
 	HTTP    *HTTPCheck
@@ -138,11 +139,11 @@ type Check struct {
 // HAProxyCheck checks the stats socket, the process and, if given, a monitor-uri.
 type HAProxyCheck struct {
 	Socket     string
-	Monitor    string  // URL, or tcp://host:port; "": not checked
-	Request    Request // for Monitor
-	SoftWeight int     // -253..0, while no backend is usable; 0: warn only
+	Monitor    string  // URL, or tcp://host:port; empty if there is no monitor
+	Request    Request // how Monitor is requested
+	SoftWeight int     // -253..0; applies while no backend is usable; 0 only warns
 
-	// MonitorOptional: while HAProxy serves, another answer of Monitor than 200 and 503 is only a warning.
+	// MonitorOptional makes an answer of Monitor other than 200 or 503 a mere warning, as long as HAProxy serves.
 	MonitorOptional bool
 }
 
@@ -150,9 +151,9 @@ type HAProxyCheck struct {
 type HTTPCheck struct {
 	URL        string
 	Request    Request
-	Status     []int // 100..599; nil: 200 to 299
-	SoftStatus []int // count like missing backends of HAProxy
-	SoftWeight int   // -253..0, while SoftStatus is returned; 0: warn only
+	Status     []int // 100..599; nil means 200 to 299
+	SoftStatus []int // statuses that count like a HAProxy without a usable backend
+	SoftWeight int   // -253..0; applies while the answer is in SoftStatus; 0 only warns
 }
 
 // TCPCheck requires a connection to Address (host:port).
@@ -161,7 +162,7 @@ type TCPCheck struct{ Address string }
 // ProcessCheck requires a running process. At least one field is set; with both, the process of PIDFile must have the
 // name.
 type ProcessCheck struct {
-	Name    string // its comm, at most 15 bytes
+	Name    string // the name in /proc/PID/comm, at most 15 bytes
 	PIDFile string
 }
 
@@ -174,17 +175,17 @@ type Log struct {
 	Format string // text or json
 }
 
-// Load reads and checks the configuration at path. Every error, including those of the file itself, is an [*Error].
+// Load reads and validates the configuration at path. Every error is an [*Error], even if the file cannot be read.
 func Load(path string) (*Config, error) {
 	data, err := textfile.ReadArgument(path, textfile.MaxConfig)
 	if err != nil {
-		return nil, &Error{File: path, Err: advise(path, textfile.WithoutPath(err))}
+		return nil, &Error{File: path, Err: addReadAdvice(path, textfile.WithoutPath(err))}
 	}
 	return Parse(path, data)
 }
 
-// advise adds what to do about a file that cannot be read.
-func advise(path string, err error) error {
+// addReadAdvice adds to err what the operator can do about a file that cannot be read.
+func addReadAdvice(path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w; name another file with --config, or start from /usr/share/doc/buoy/examples/buoy.yaml", err)
@@ -194,16 +195,17 @@ func advise(path string, err error) error {
 	return err
 }
 
-// Parse checks the text of a configuration. Errors and warnings call the file name, and each error is an [*Error]. The
-// result also depends on the host's name (the default of node.id) and on CREDENTIALS_DIRECTORY in the environment.
+// Parse parses and validates the text of a configuration. name is the file's name in errors and warnings, and every error
+// is an [*Error]. The result also depends on the host's name (the default of node.id) and on CREDENTIALS_DIRECTORY in the
+// environment.
 func Parse(name string, data []byte) (*Config, error) {
-	host, _ := os.Hostname() // without one, node.id is required
-	return parse(name, data, host)
+	host, _ := os.Hostname() // Without a host name, node.id is required.
+	return parseForHost(name, data, host)
 }
 
 // Digest returns a short hash of the settings that members must have in common: cluster, timing, floating IPs, spread,
-// kind of provider and verify interval. That of a witness ("w-...") covers only the first two, so it can be compared
-// only with those of other witnesses.
+// kind of provider and verify interval. A witness's digest ("w-...") covers only cluster and timing, so it is comparable
+// only with the digests of other witnesses.
 func (c *Config) Digest() string {
 	prefix, shared := "", fmt.Sprintf("%q %v", c.Cluster, c.Timing)
 	if c.Node.Role == RoleWitness {

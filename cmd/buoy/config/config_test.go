@@ -25,7 +25,7 @@ provider: {digitalocean: {}}
 
 func parseText(t *testing.T, text string) (*Config, error) {
 	t.Helper()
-	return parse("buoy.yaml", []byte(text), "lb7.example.org")
+	return parseForHost("buoy.yaml", []byte(text), "lb7.example.org")
 }
 
 func mustParse(t *testing.T, text string) *Config {
@@ -75,7 +75,7 @@ func TestMinimalConfigurationGetsTheDefaults(t *testing.T) {
 		t.Fatalf("warnings %q", got.Warnings)
 	}
 	fact, todo := remedy.Split(got.Warnings[0])
-	if fact != "buoy.yaml:1:1: "+fmt.Sprintf(noMonitor, "checks, by default") || todo != giveMonitor {
+	if fact != "buoy.yaml:1:1: "+fmt.Sprintf(noMonitorWarning, "checks, by default") || todo != noMonitorRemedy {
 		t.Errorf("warning %q, remedy %q", fact, todo)
 	}
 	if got.Warnings, got.Source = nil, ""; !reflect.DeepEqual(got, want) {
@@ -330,7 +330,7 @@ func TestMonitorIsAskedFor(t *testing.T) {
 // Machines that have not been given a name are all called localhost.
 func TestLocalhostIsNoGoodName(t *testing.T) {
 	text := strings.Replace(minimal, "id: lb1, ", "", 1)
-	c, err := parse("buoy.yaml", []byte(text), "localhost")
+	c, err := parseForHost("buoy.yaml", []byte(text), "localhost")
 	if err != nil || c.Node.ID != "localhost" || len(otherWarnings(c)) != 1 || !strings.Contains(otherWarnings(c)[0].Error(), "node.id: by default this host's name") {
 		t.Errorf("%v, warnings %q", err, c.Warnings)
 	}
@@ -362,7 +362,7 @@ func TestDigestCoversWhatMembersShare(t *testing.T) {
 }
 
 func TestAdviceOnRights(t *testing.T) { // root can read everything
-	if err := advise("buoy.yaml", fs.ErrPermission); !strings.HasSuffix(err.Error(), "chmod 644 buoy.yaml") {
+	if err := addReadAdvice("buoy.yaml", fs.ErrPermission); !strings.HasSuffix(err.Error(), "chmod 644 buoy.yaml") {
 		t.Error(err)
 	}
 }

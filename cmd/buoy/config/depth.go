@@ -5,32 +5,35 @@ import (
 	"github.com/goccy/go-yaml/token"
 )
 
-// maxDepth is how many lists and mappings may stand in each other on one line, or in brackets, and maxKeys how many keys a
-// file may have. The YAML parser's time grows with the square of both, and indentation alone cannot go deep in a file of
-// textfile.MaxConfig.
-const maxDepth, maxKeys = 20, 2000
+// These limits bound the time of the YAML parser, which grows with the square of both numbers. Nesting by indentation needs
+// no limit: it cannot go deep in a file of at most textfile.MaxConfig bytes.
+const (
+	maxDepth = 20   // lists and mappings nested on one line, or in brackets
+	maxKeys  = 2000 // keys in a file
+)
 
-// tokenize splits text into tokens for the parser, in which brackets in strings and comments are none. tooDeep begins
-// one list, mapping or value too many; it is nil if the parser may see the text.
-func tokenize(text string) (tokens token.Tokens, tooDeep *token.Token) {
+// tokenizeWithLimits splits text into tokens for the parser. tooDeep is the first token that exceeds maxDepth or maxKeys,
+// or nil if the text is safe to parse. Counting tokens ignores the brackets in strings and comments.
+func tokenizeWithLimits(text string) (tokens token.Tokens, tooDeep *token.Token) {
 	tokens = lexer.Tokenize(text)
-	open, row, line, keys := 0, 0, 0, 0
+	var openBrackets, depthInLine, line, keys int
 	for _, t := range tokens {
 		switch t.Type {
 		case token.SequenceStartType, token.MappingStartType:
-			open++
+			openBrackets++
 		case token.SequenceEndType, token.MappingEndType:
-			open = max(open-1, 0)
+			openBrackets = max(openBrackets-1, 0)
 		case token.SequenceEntryType, token.MappingKeyType: // such as "- - -"
 			if t.Position.Line != line {
-				row, line = 0, t.Position.Line
+				line = t.Position.Line
+				depthInLine = 0
 			}
-			row++
+			depthInLine++
 		case token.MappingValueType:
 			keys++
-		default:
+		default: // Other tokens begin no list, mapping or value.
 		}
-		if max(open, row) > maxDepth || keys > maxKeys {
+		if max(openBrackets, depthInLine) > maxDepth || keys > maxKeys {
 			return tokens, t
 		}
 	}

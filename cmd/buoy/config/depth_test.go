@@ -50,7 +50,7 @@ func TestBracketsInText(t *testing.T) {
 		"# " + brackets, "a: b # " + brackets, `a: "` + brackets + `"`, "a: '" + brackets + "'", "a: b" + brackets, "a: |\n  " + brackets + "\n  " + brackets,
 		"a: >\n  " + brackets, "a: \"b\n  " + brackets + "\"", "a: ['" + brackets + "', \"" + brackets + "\"]", "a:\n" + strings.Repeat("  - []\n  - {}\n", 1000),
 	} {
-		if _, tooDeep := tokenize(text); tooDeep != nil {
+		if _, tooDeep := tokenizeWithLimits(text); tooDeep != nil {
 			t.Errorf("%.40q: refused at %v", text, tooDeep.Position)
 		}
 	}

@@ -10,15 +10,16 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-// Update has new values for a configuration that exists. Zero fields change nothing.
+// Update holds new values for an existing configuration. Fields that are zero change nothing.
 type Update struct {
 	Check                     int // the index of the haproxy check that gets Socket and Monitor
 	Socket, Monitor           string
-	Insecure, MonitorOptional bool // they count only with Monitor
+	Insecure, MonitorOptional bool // ignored unless Monitor is set
 	Ports                     []uint16
 }
 
-// ErrLayout means that a file is written in a way in which [Config.Edit] cannot change a value alone.
+// ErrLayout means that [Config.Edit] cannot change the values without touching other parts of the file, because of how
+// the file is written.
 var ErrLayout = errors.New("its layout does not let buoy change these values alone")
 
 const byteOrderMark = "\ufeff"
@@ -27,14 +28,14 @@ const byteOrderMark = "\ufeff"
 func (c *Config) Edit(u Update) (string, error) {
 	plain, hasMark := strings.CutPrefix(c.Source, byteOrderMark)
 	if strings.ReplaceAll(plain, "\r\n", "\n") != textfile.Decode([]byte(c.Source)) {
-		return "", ErrLayout // The parser has seen other lines, as in UTF-16.
+		return "", ErrLayout // The parser's positions refer to a decoded text, as with a file in UTF-16.
 	}
 	text := source(plain)
-	for _, p := range c.checkValues(u) {
+	for _, p := range c.findChangedCheckKeys(u) {
 		text = text.setInCheck(u.Check, p)
 	}
 	if c.changesPorts(u) {
-		text = text.set(text.parse(), pair{"ports", listOf(u.Ports)})
+		text = text.setKey(text.parse(), pair{"ports", portsToList(u.Ports)})
 	}
 	if hasMark {
 		text = byteOrderMark + text
@@ -46,14 +47,14 @@ func (c *Config) Edit(u Update) (string, error) {
 	return string(text), nil
 }
 
-// FormatUpdate returns the values that u changes in c, as YAML; "" if there are none.
+// FormatUpdate returns the values that u changes in c as YAML, or "" if u changes nothing.
 func (c *Config) FormatUpdate(u Update) string {
 	var top mapping
-	if values := c.checkValues(u); len(values) > 0 {
-		top = top.with("checks", []any{mapping{{"haproxy", values}}})
+	if values := c.findChangedCheckKeys(u); len(values) > 0 {
+		top = top.withKey("checks", []any{mapping{{"haproxy", values}}})
 	}
 	if c.changesPorts(u) {
-		top = top.with("ports", listOf(u.Ports))
+		top = top.withKey("ports", portsToList(u.Ports))
 	}
 	return top.String()
 }
@@ -63,12 +64,12 @@ func (c *Config) changesPorts(u Update) bool {
 	if len(u.Ports) == 0 {
 		return false
 	}
-	followsMonitor := findEntry(source(c.Source).parse(), "ports") == nil && c.checkValues(u).index("monitor") >= 0
-	return followsMonitor || !samePorts(c.Ports, u.Ports)
+	followsMonitor := findEntry(source(c.Source).parse(), "ports") == nil && c.findChangedCheckKeys(u).findKey("monitor") >= 0
+	return followsMonitor || !hasSamePorts(c.Ports, u.Ports)
 }
 
-// checkValues returns the keys of the haproxy check that u changes, with their new values.
-func (c *Config) checkValues(u Update) (values mapping) {
+// findChangedCheckKeys returns the keys of the haproxy check that u changes, with their new values.
+func (c *Config) findChangedCheckKeys(u Update) (values mapping) {
 	old := *c.Checks[u.Check].HAProxy
 	updated := u.applyTo(old)
 	for _, key := range []struct {
@@ -81,7 +82,7 @@ func (c *Config) checkValues(u Update) (values mapping) {
 		{"insecure", old.Request.Insecure, updated.Request.Insecure},
 	} {
 		if key.value != key.old {
-			values = values.with(key.name, key.value)
+			values = values.withKey(key.name, key.value)
 		}
 	}
 	return values
@@ -96,21 +97,21 @@ func (u Update) applyTo(h HAProxyCheck) HAProxyCheck {
 	return h
 }
 
-// differsOnlyBy reports whether edited has the values of u, and otherwise those of c.
+// differsOnlyBy reports whether edited equals c with the values of u applied.
 func (c *Config) differsOnlyBy(u Update, edited Config) bool {
 	want := *c
 	want.Source, want.Warnings = edited.Source, edited.Warnings
 	want.Checks = slices.Clone(c.Checks)
 	want.Checks[u.Check].HAProxy = new(u.applyTo(*c.Checks[u.Check].HAProxy))
 	want.Ports = edited.Ports
-	return (len(u.Ports) == 0 || samePorts(edited.Ports, u.Ports)) && reflect.DeepEqual(want, edited)
+	return (len(u.Ports) == 0 || hasSamePorts(edited.Ports, u.Ports)) && reflect.DeepEqual(want, edited)
 }
 
-func samePorts(a, b []uint16) bool {
+func hasSamePorts(a, b []uint16) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
-func listOf(ports []uint16) (list []any) {
+func portsToList(ports []uint16) (list []any) {
 	for _, p := range ports {
 		list = append(list, p)
 	}

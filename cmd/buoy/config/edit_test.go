@@ -81,7 +81,7 @@ func FuzzEdit(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if c, err = Parse("buoy.yaml", []byte(edited)); err != nil || !samePorts(c.Ports, []uint16{8000}) {
+		if c, err = Parse("buoy.yaml", []byte(edited)); err != nil || !hasSamePorts(c.Ports, []uint16{8000}) {
 			t.Errorf("%v\n%s", err, edited)
 		}
 	})

@@ -15,11 +15,11 @@ type Error struct {
 	Err      error     // why the file could not be read; Problems is then empty
 }
 
-// Problem is one problem and its place.
+// Problem is one mistake in a configuration file, with its position.
 type Problem struct {
-	Line, Column int    // from 1; 0: the file as a whole
-	Source       string // the wrong line
-	Message      string // with the key, what was found and what is allowed
+	Line, Column int    // counted from 1; both are 0 for a problem of the whole file
+	Source       string // the text of the line
+	Message      string // names the key, what was found and what is allowed
 }
 
 // Error returns "file:line:column: message" and the wrong line for each problem.
@@ -36,16 +36,17 @@ func (e *Error) Error() string {
 			fmt.Fprintf(&b, "%s: %s", e.File, p.Message)
 			continue
 		}
-		source, before := p.excerpt()
+		source, before := p.shortenSource()
 		fmt.Fprintf(&b, "%s:%d:%d: %s\n%5d | %s\n      | %s^",
 			e.File, p.Line, p.Column, p.Message, p.Line, source, strings.Repeat(" ", before))
 	}
 	return b.String()
 }
 
-// excerpt returns what is near the problem in a long line, and how many characters of that are before it.
-func (p Problem) excerpt() (source string, before int) {
-	const near = 100
+// shortenSource returns the part of a long line that surrounds the problem, and the number of its characters that precede
+// the problem.
+func (p Problem) shortenSource() (source string, before int) {
+	const near = 100 // characters to keep on each side
 	line, before := []rune(p.Source), p.Column-1
 	if end := before + near; len(line) > end {
 		line = append(line[:end], '…')
@@ -60,16 +61,16 @@ func (p Problem) excerpt() (source string, before int) {
 // Unwrap returns why the file could not be read.
 func (e *Error) Unwrap() error { return e.Err }
 
-// secrets matches secrets that operators paste in place of a file name: a cluster secret (32 bytes in base64), a cloud
+// secretPattern matches secrets that operators paste in place of a file name: a cluster secret (32 bytes in base64), a cloud
 // token, a password in a URL, a webhook. Errors must not contain them, because they are logged.
-var secrets = regexp.MustCompile(`[A-Za-z0-9+/]{43}=|[A-Za-z0-9_-]{48,}|(?:slack|smtps?|generic\+https?)://[^\s"',]*|hooks\.slack\.com/[^\s"',]*|://[^/\s]*@`)
+var secretPattern = regexp.MustCompile(`[A-Za-z0-9+/]{43}=|[A-Za-z0-9_-]{48,}|(?:slack|smtps?|generic\+https?)://[^\s"',]*|hooks\.slack\.com/[^\s"',]*|://[^/\s]*@`)
 
 // HoldsSecret reports whether text seems to contain a secret.
-func HoldsSecret(text string) bool { return secrets.MatchString(text) }
+func HoldsSecret(text string) bool { return secretPattern.MatchString(text) }
 
 // Printable returns text without secrets and control characters.
 func Printable(text string) string {
-	text = secrets.ReplaceAllString(text, "[redacted]")
+	text = secretPattern.ReplaceAllString(text, "[redacted]")
 	return strings.Map(func(r rune) rune {
 		switch {
 		case unicode.IsPrint(r):
@@ -81,12 +82,12 @@ func Printable(text string) string {
 	}, text)
 }
 
-// nearest returns the name that is most similar to word; "" if none is similar enough.
-func nearest(word string, names []string) string {
+// findSimilarName returns the name that is most similar to word, or "" if no name is similar enough.
+func findSimilarName(word string, names []string) string {
 	word = strings.ReplaceAll(strings.ToLower(word), "-", "_")
 	best, bestDistance := "", min(len(word)/3, 2)+1
 	for _, name := range names {
-		distance := difference(word, name)
+		distance := countDifferingLetters(word, name)
 		if len(word) >= 3 && (strings.HasPrefix(name, word) || strings.HasSuffix(name, word)) {
 			distance = min(distance, 1)
 		}
@@ -97,8 +98,9 @@ func nearest(word string, names []string) string {
 	return best
 }
 
-// difference returns how many letters of the longer word stand between the common beginning and the common end.
-func difference(a, b string) int {
+// countDifferingLetters returns the length of the longer word after removing the prefix and the suffix that both words
+// share.
+func countDifferingLetters(a, b string) int {
 	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
 		a, b = a[1:], b[1:]
 	}

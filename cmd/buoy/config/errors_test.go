@@ -292,7 +292,7 @@ func TestTextThatIsNoConfiguration(t *testing.T) {
 }
 
 func TestHostNameThatIsNoIDIsExplained(t *testing.T) {
-	_, err := parse("buoy.yaml", []byte(strings.Replace(minimal, "id: lb1, ", "", 1)), "lb_1.example.org")
+	_, err := parseForHost("buoy.yaml", []byte(strings.Replace(minimal, "id: lb1, ", "", 1)), "lb_1.example.org")
 	if err == nil || !strings.Contains(err.Error(), `buoy.yaml:2:1: node.id: missing, and this host's name "lb_1" cannot replace it`) {
 		t.Error(err)
 	}
@@ -356,7 +356,7 @@ func FuzzParse(f *testing.F) {
 func checkInvariants(t *testing.T, c *Config) {
 	balancer := c.Node.Role == RoleBalancer
 	for rule, holds := range map[string]bool{
-		"cluster":      clusterName.MatchString(c.Cluster),
+		"cluster":      clusterNamePattern.MatchString(c.Cluster),
 		"node":         NodeID.MatchString(c.Node.ID) && c.Node.Listen.Port() > 0 && c.Node.Advertise.Port() > 0,
 		"public":       c.Node.AllowPublicListen || IsPrivate(c.Node.Listen.Addr()) && IsPrivate(c.Node.Advertise.Addr()),
 		"role":         balancer || c.Node.Role == RoleWitness,

@@ -16,137 +16,143 @@ import (
 )
 
 var (
-	clusterName = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
+	clusterNamePattern = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
 	// NodeID matches a node.id, which becomes part of a raft.ServerID, a file name and a DNS label (at most 63 bytes) in a
 	// certificate, each with a suffix.
 	NodeID = regexp.MustCompile(`^[A-Za-z0-9-]{1,48}$`)
 )
 
 const (
-	clusterAllowed  = "1 to 32 of the characters a-z, 0-9 and -"
-	nodeIDAllowed   = "1 to 48 letters, digits and -"
-	maxMembers      = 9 // like in package cluster
-	shortestAbsence = 10 * time.Minute
+	clusterAllowed = "1 to 32 of the characters a-z, 0-9 and -"
+	nodeIDAllowed  = "1 to 48 letters, digits and -"
+	maxMembers     = 9 // the same limit as in package cluster
+	minRemoveAfter = 10 * time.Minute
 )
 
-func parse(name string, data []byte, host string) (*Config, error) {
-	if err := notKeepalived(data); err != nil {
+// parseForHost is [Parse] for a machine with the given host name.
+func parseForHost(name string, data []byte, host string) (*Config, error) {
+	if err := rejectKeepalivedConf(data); err != nil {
 		return nil, &Error{File: name, Err: err}
 	}
 	d := &document{name: name, host: host}
 	var c *Config
-	if top := d.mapping(data); top != nil {
-		c = d.section("", top, at(top)).config()
-		d.finish()
+	if top := d.parseYAML(data); top != nil {
+		c = d.newSection("", top, findPosition(top)).readConfig()
+		d.validateKeys()
 	}
-	if err := d.err(); err != nil {
+	if err := d.buildError(); err != nil {
 		return nil, err
 	}
 	c.Warnings, c.Source = d.warnings, string(data)
 	return c, nil
 }
 
-// config reads the top level. The node comes first, because other requirements depend on its role.
-func (s *section) config() *Config {
-	c := &Config{Cluster: s.text("cluster", "", clusterAllowed, clusterName.MatchString)}
-	s.require("cluster", clusterAllowed)
-	c.Node = s.node()
-	s.peers(c)
-	c.RemoveAfter = s.duration("remove_after", 0, 0, 30*24*time.Hour)
-	if c.RemoveAfter > 0 && c.RemoveAfter < shortestAbsence {
-		s.wrong("remove_after", "0s for never, or 10m..720h: a machine needs time to start again")
+// readConfig reads the top-level keys. It reads the node early, because other requirements depend on the node's role.
+func (s *section) readConfig() *Config {
+	c := &Config{Cluster: s.readString("cluster", "", clusterAllowed, clusterNamePattern.MatchString)}
+	s.requireKey("cluster", clusterAllowed)
+	c.Node = s.readNode()
+	s.readPeers(c)
+	c.RemoveAfter = s.readDuration("remove_after", 0, 0, 30*24*time.Hour)
+	if c.RemoveAfter > 0 && c.RemoveAfter < minRemoveAfter {
+		s.rejectValue("remove_after", "0s for never, or 10m..720h: a machine needs time to start again")
 	}
-	c.Outside = s.boolean("outside", true)
-	c.SecretFile, c.TLS = s.authentication()
-	c.Socket = s.socket("socket", DefaultSocket)
-	c.HTTP = s.http(c.Node)
-	s.priorities(c)
-	c.Timing = s.timing()
-	c.FloatingIPs, c.Spread = s.floatingIPs(), s.boolean("spread", false)
-	c.Provider = s.provider(c)
-	s.checkFloatingIPs(c)
-	c.Checks = s.checks(c.Node.Role == RoleWitness)
-	c.RestartGrace, c.Ports = s.restartGrace(c), s.ports(c.Checks)
-	c.Bridge = s.bridge()
-	c.Hooks = s.hooks()
-	c.Alerts = s.alerts()
-	c.Log = s.log()
+	c.Outside = s.readBool("outside", true)
+	c.SecretFile, c.TLS = s.readAuthentication()
+	c.Socket = s.readSocketPath("socket", DefaultSocket)
+	c.HTTP = s.readHTTPAddress(c.Node)
+	s.readPriorityAndPreemption(c)
+	c.Timing = s.readTiming()
+	c.FloatingIPs = s.readFloatingIPs()
+	c.Spread = s.readBool("spread", false)
+	c.Provider = s.readProvider(c)
+	s.validateFloatingIPs(c)
+	c.Checks = s.readChecks(c.Node.Role == RoleWitness)
+	c.RestartGrace = s.readRestartGrace(c)
+	c.Ports = s.readPorts(c.Checks)
+	c.Bridge = s.readBridge()
+	c.Hooks = s.readHooks()
+	c.Alerts = s.readAlerts()
+	c.Log = s.readLog()
 	if c.Node.Role != RoleWitness {
-		s.require("floating_ips", "the addresses to keep on a healthy balancer, such as [203.0.113.10]")
-		s.require("provider", "one of "+strings.Join(providers(), ", "))
+		s.requireKey("floating_ips", "the addresses to keep on a healthy balancer, such as [203.0.113.10]")
+		s.requireKey("provider", "one of "+strings.Join(listProviderNames(), ", "))
 	}
-	s.placeholders(c)
+	s.warnAboutPlaceholders(c)
 	return c
 }
 
-// authentication reads how members authenticate: with a shared secret, or with certificates of the operator's own PKI.
-func (s *section) authentication() (secretFile string, own *TLS) {
-	secretFile = s.credential("secret_file", "secret")
-	t := s.child("tls")
+// readAuthentication reads how members authenticate: with a shared secret, or with certificates of the operator's own PKI.
+func (s *section) readAuthentication() (secretFile string, own *TLS) {
+	secretFile = s.readCredentialPath("secret_file", "secret")
+	t := s.readSection("tls")
 	own = &TLS{
-		CertFile: t.credential("cert_file", "cert.pem"),
-		KeyFile:  t.credential("key_file", "key.pem"),
-		CAFile:   t.credential("ca_file", "ca.pem"),
+		CertFile: t.readCredentialPath("cert_file", "cert.pem"),
+		KeyFile:  t.readCredentialPath("key_file", "key.pem"),
+		CAFile:   t.readCredentialPath("ca_file", "ca.pem"),
 	}
 	if len(t.entries) == 0 {
 		return secretFile, nil
 	}
-	t.require("cert_file", "this node's certificate, in PEM")
-	t.require("key_file", "the key of cert_file, in PEM, mode 0600")
-	t.require("ca_file", "the CA certificates for those of the members, in PEM")
-	if s.has("secret_file") {
-		s.fail(s.at("tls"), "tls: secret_file is given on line %d, and only one of them is allowed; remove the other",
-			s.at("secret_file").Line)
+	t.requireKey("cert_file", "this node's certificate, in PEM")
+	t.requireKey("key_file", "the key of cert_file, in PEM, mode 0600")
+	t.requireKey("ca_file", "the CA certificates for those of the members, in PEM")
+	if s.hasValue("secret_file") {
+		s.addProblem(s.findKeyPosition("tls"), "tls: secret_file is given on line %d, and only one of them is allowed; remove the other",
+			s.findKeyPosition("secret_file").Line)
 	}
 	return "", own
 }
 
-func (s *section) node() Node {
-	n := s.child("node")
+func (s *section) readNode() Node {
+	n := s.readSection("node")
 	node := Node{
-		ID:                n.id(),
-		Listen:            n.addrPort("listen", DefaultPort),
-		Role:              n.oneOf("role", RoleBalancer, RoleBalancer, RoleWitness),
-		DataDir:           n.text("data_dir", "/var/lib/buoy", "an absolute path, such as /var/lib/buoy", path.IsAbs),
-		AllowPublicListen: n.boolean("allow_public_listen", false),
+		ID:                n.readNodeID(),
+		Listen:            n.readAddrPort("listen", DefaultPort),
+		Role:              n.readOneOf("role", RoleBalancer, RoleBalancer, RoleWitness),
+		DataDir:           n.readString("data_dir", "/var/lib/buoy", "an absolute path, such as /var/lib/buoy", path.IsAbs),
+		AllowPublicListen: n.readBool("allow_public_listen", false),
 	}
-	n.require("listen", "the private address that the other members reach, such as 10.114.0.2")
-	node.Advertise = n.addrPort("advertise", cmp.Or(node.Listen.Port(), DefaultPort))
-	n.checkAddresses(&node)
+	n.requireKey("listen", "the private address that the other members reach, such as 10.114.0.2")
+	node.Advertise = n.readAddrPort("advertise", cmp.Or(node.Listen.Port(), DefaultPort))
+	n.validateNodeAddresses(&node)
 	return node
 }
 
-func (s *section) id() string {
-	if id := s.text("id", "", nodeIDAllowed, NodeID.MatchString); s.has("id") {
+// readNodeID reads node.id, which defaults to the first label of the host's name.
+func (s *section) readNodeID() string {
+	id := s.readString("id", "", nodeIDAllowed, NodeID.MatchString)
+	if s.hasValue("id") {
 		return id
 	}
-	id, _, _ := strings.Cut(s.host, ".")
+	id, _, _ = strings.Cut(s.host, ".")
 	if id == "localhost" {
-		s.warn(s.at("id"), "give each member a name of its own", "%s: by default this host's name, which is localhost", s.name("id"))
+		s.addWarning(s.findKeyPosition("id"), "give each member a name of its own", "%s: by default this host's name, which is localhost", s.qualifyKey("id"))
 	}
 	if !NodeID.MatchString(id) {
-		s.fail(s.at("id"), "%s: missing, and this host's name %q cannot replace it; required: %s", s.name("id"), id, nodeIDAllowed)
+		s.addProblem(s.findKeyPosition("id"), "%s: missing, and this host's name %q cannot replace it; required: %s", s.qualifyKey("id"), id, nodeIDAllowed)
 	}
 	return id
 }
 
-// checkAddresses checks that other members can reach this one, on a private network unless allow_public_listen is set.
-func (s *section) checkAddresses(n *Node) {
+// validateNodeAddresses requires an address that other members can reach, on a private network unless allow_public_listen
+// is set. Without the key advertise, it sets n.Advertise to n.Listen.
+func (s *section) validateNodeAddresses(n *Node) {
 	key := "advertise"
-	if !s.has(key) {
+	if !s.hasValue(key) {
 		n.Advertise, key = n.Listen, "listen"
 	}
 	if a := n.Advertise.Addr(); a.IsUnspecified() || a.IsMulticast() {
-		s.wrong(key, "one address that the other members reach, such as 10.114.0.2; to listen on all, set advertise to that one, and allow_public_listen: true")
+		s.rejectValue(key, "one address that the other members reach, such as 10.114.0.2; to listen on all, set advertise to that one, and allow_public_listen: true")
 		return
 	}
-	private := func(key string, addr netip.Addr) {
-		if addr.IsValid() && s.has(key) && !IsPrivate(addr) && !n.AllowPublicListen {
-			s.wrong(key, "a private, loopback, link-local or 100.64.0.0/10 address: members should use a private network; allow_public_listen: true permits others")
+	requirePrivate := func(key string, addr netip.Addr) {
+		if addr.IsValid() && s.hasValue(key) && !IsPrivate(addr) && !n.AllowPublicListen {
+			s.rejectValue(key, "a private, loopback, link-local or 100.64.0.0/10 address: members should use a private network; allow_public_listen: true permits others")
 		}
 	}
-	private("listen", n.Listen.Addr())
-	private("advertise", n.Advertise.Addr())
+	requirePrivate("listen", n.Listen.Addr())
+	requirePrivate("advertise", n.Advertise.Addr())
 }
 
 // carrierNAT is the range of RFC 6598, which overlay networks use.
@@ -157,29 +163,31 @@ func IsPrivate(a netip.Addr) bool {
 	return a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast() || carrierNAT.Contains(a)
 }
 
-// peers reads the nodes that form a cluster without an operator. All of them are needed, or two clusters could form.
-func (s *section) peers(c *Config) {
+// readPeers reads peers and bootstrap_expect, with which nodes form a cluster without an operator. bootstrap_expect must
+// count all of these nodes, or two clusters could form.
+func (s *section) readPeers(c *Config) {
 	problems := len(s.problems)
-	c.Peers = elements(s, "peers", func(n ast.Node) (netip.AddrPort, string) {
-		text, ok := textOf(n)
+	c.Peers = readList(s, "peers", func(n ast.Node) (netip.AddrPort, string) {
+		text, ok := asString(n)
 		peer, err := parseAddrPort(text, DefaultPort)
 		if !ok || err != nil || peer.Addr().IsUnspecified() || peer.Addr().IsMulticast() {
 			return peer, "a member's IP address with an optional port, such as 10.114.0.3"
 		}
 		return peer, ""
 	})
-	c.BootstrapExpect = s.integer("bootstrap_expect", 0, 0, maxMembers)
+	c.BootstrapExpect = s.readInt("bootstrap_expect", 0, 0, maxMembers)
 	all := append(slices.Clone(c.Peers), c.Node.Advertise)
 	slices.SortFunc(all, netip.AddrPort.Compare)
 	if n := len(slices.Compact(all)); c.BootstrapExpect > 0 && n != c.BootstrapExpect && len(s.problems) == problems {
-		s.fail(s.at("bootstrap_expect"), "bootstrap_expect: found %d, but peers and this node are %d: a cluster forms when all of them are there", c.BootstrapExpect, n)
+		s.addProblem(s.findKeyPosition("bootstrap_expect"), "bootstrap_expect: found %d, but peers and this node are %d: a cluster forms when all of them are there", c.BootstrapExpect, n)
 	}
 }
 
-func (s *section) http(n Node) string {
+// readHTTPAddress reads the address of the read-only HTTP listener. It returns "" if the listener is off.
+func (s *section) readHTTPAddress(n Node) string {
 	def := netip.MustParseAddrPort("127.0.0.1:7401")
-	ap := value(s, "http", def, func(n ast.Node) (netip.AddrPort, string) {
-		text, _ := textOf(n)
+	ap := readValue(s, "http", def, func(n ast.Node) (netip.AddrPort, string) {
+		text, _ := asString(n)
 		ap, err := parseAddrPort(text, def.Port())
 		if err != nil && text != "off" {
 			return ap, "an IP address and port such as " + def.String() + ", or off"
@@ -190,47 +198,49 @@ func (s *section) http(n Node) string {
 	case !ap.IsValid():
 		return ""
 	case ap == n.Listen:
-		s.fail(s.at("http"), "http: %s is node.listen already; give it a port of its own", ap)
+		s.addProblem(s.findKeyPosition("http"), "http: %s is node.listen already; give it a port of its own", ap)
 	case !ap.Addr().IsLoopback():
-		s.warn(s.at("http"), "", "http: %s is not a loopback address, and the status page has no authentication: everyone who reaches it can read it", ap)
+		s.addWarning(s.findKeyPosition("http"), "", "http: %s is not a loopback address, and the status page has no authentication: everyone who reaches it can read it", ap)
 	}
 	return ap.String()
 }
 
-func (s *section) priorities(c *Config) {
-	c.Priority = s.integer("priority", 100, 1, 255, " (255 = the owner of the address)")
+func (s *section) readPriorityAndPreemption(c *Config) {
+	c.Priority = s.readInt("priority", 100, 1, 255, " (255 = the owner of the address)")
 	s.priority = c.Priority
-	c.Preempt = s.boolean("preempt", true)
-	c.PreemptDelay = s.duration("preempt_delay", 0, 0, 1000*time.Second)
+	c.Preempt = s.readBool("preempt", true)
+	c.PreemptDelay = s.readDuration("preempt_delay", 0, 0, 1000*time.Second)
 	switch {
 	case c.Priority == 255 && !c.Preempt:
-		s.warn(s.at("preempt"), "", "preempt: false has no effect with priority 255: the owner always takes over (RFC 9568, section 6.1)")
+		s.addWarning(s.findKeyPosition("preempt"), "", "preempt: false has no effect with priority 255: the owner always takes over (RFC 9568, section 6.1)")
 	case c.Priority == 255 && c.PreemptDelay > 0:
-		s.warn(s.at("preempt_delay"), "", "preempt_delay has no effect with priority 255: the owner takes over at once")
+		s.addWarning(s.findKeyPosition("preempt_delay"), "", "preempt_delay has no effect with priority 255: the owner takes over at once")
 	case !c.Preempt && c.PreemptDelay > 0:
-		s.warn(s.at("preempt_delay"), "", "preempt_delay has no effect with preempt: false")
+		s.addWarning(s.findKeyPosition("preempt_delay"), "", "preempt_delay has no effect with preempt: false")
 	}
 }
 
-// checkFloatingIPs checks that the provider can hold the addresses together, or share them among the balancers.
-func (s *section) checkFloatingIPs(c *Config) {
+// validateFloatingIPs requires that the provider can keep the addresses on one machine or, with spread, share them among
+// the balancers.
+func (s *section) validateFloatingIPs(c *Config) {
 	v4 := len(slices.DeleteFunc(slices.Clone(c.FloatingIPs), netip.Addr.Is6))
 	v6 := len(c.FloatingIPs) - v4
 	switch cloud := clouds.Of(c.Provider.Kind); {
 	case !c.Spread && cloud.MaxPerInstance == 1 && max(v4, v6) > 1:
-		s.fail(at(s.entries["floating_ips"].value), "floating_ips: found %d IPv4 and %d IPv6 addresses; allowed with provider %s: at most one of each, since a %s cannot hold two; to share more among the balancers, set spread: true", v4, v6, cloud.Name, cloud.Noun)
+		s.addProblem(findPosition(s.entries["floating_ips"].value), "floating_ips: found %d IPv4 and %d IPv6 addresses; allowed with provider %s: at most one of each, since a %s cannot hold two; to share more among the balancers, set spread: true", v4, v6, cloud.Name, cloud.Noun)
 	case !c.Spread:
+		return // The remaining rules concern spread.
 	case c.Provider.Command != nil || c.Provider.Layer2 != nil:
-		s.fail(s.at("spread"), "spread: found true; allowed with provider %s: false, since the leader holds all addresses there; remove it, or give each address a cluster of its own", c.Provider.Kind)
+		s.addProblem(s.findKeyPosition("spread"), "spread: found true; allowed with provider %s: false, since the leader holds all addresses there; remove it, or give each address a cluster of its own", c.Provider.Kind)
 	case len(c.FloatingIPs) == 1:
-		s.warn(s.at("spread"), "", "spread has no effect with one address in floating_ips")
+		s.addWarning(s.findKeyPosition("spread"), "", "spread has no effect with one address in floating_ips")
 	}
 }
 
-func (s *section) floatingIPs() []netip.Addr {
+func (s *section) readFloatingIPs() []netip.Addr {
 	lines := map[netip.Addr]int{}
-	return elements(s, "floating_ips", func(n ast.Node) (netip.Addr, string) {
-		text, ok := textOf(n)
+	return readList(s, "floating_ips", func(n ast.Node) (netip.Addr, string) {
+		text, ok := asString(n)
 		ip, err := netip.ParseAddr(text)
 		ip = ip.Unmap()
 		if !ok || err != nil || ip.Zone() != "" || ip.IsUnspecified() || ip.IsMulticast() {
@@ -239,46 +249,47 @@ func (s *section) floatingIPs() []netip.Addr {
 		if first, twice := lines[ip]; twice {
 			return ip, fmt.Sprintf("each address once; this one is on line %d already", first)
 		}
-		lines[ip] = at(n).Line
+		lines[ip] = findPosition(n).Line
 		return ip, ""
 	})
 }
 
-// timings are the ready-made timers.
-var timings = map[string]Timing{
+// timingPresets holds the timers that the key timing can select by name.
+var timingPresets = map[string]Timing{
 	"lan": {Heartbeat: 300 * time.Millisecond, Election: 300 * time.Millisecond, Lease: 150 * time.Millisecond},
 	"wan": {Heartbeat: time.Second, Election: time.Second, Lease: 500 * time.Millisecond},
 }
 
-func (s *section) timing() Timing {
-	if _, mapping := s.get("timing").(*ast.MappingNode); mapping {
-		return s.child("timing").timers()
+// readTiming reads the key timing, which is the name of a preset or a mapping of timers.
+func (s *section) readTiming() Timing {
+	if _, mapping := s.readValueNode("timing").(*ast.MappingNode); mapping {
+		return s.readSection("timing").readCustomTiming()
 	}
-	return timings[s.text("timing", "lan", "lan, wan, or {heartbeat: , election: , lease: }", func(name string) bool {
-		return timings[name].Heartbeat > 0
+	return timingPresets[s.readString("timing", "lan", "lan, wan, or {heartbeat: , election: , lease: }", func(name string) bool {
+		return timingPresets[name].Heartbeat > 0
 	})]
 }
 
-// timers reads custom timers. doc.go has the reasons for their limits.
-func (s *section) timers() Timing {
-	const longest = 10 * time.Second
-	shortest := 150 * time.Millisecond
-	if s.boolean("allow_unsafe", false) {
-		shortest = 10 * time.Millisecond
+// readCustomTiming reads a mapping of timers. doc.go gives the reasons for their limits.
+func (s *section) readCustomTiming() Timing {
+	const maxTimeout = 10 * time.Second
+	minHeartbeat := 150 * time.Millisecond
+	if s.readBool("allow_unsafe", false) {
+		minHeartbeat = 10 * time.Millisecond
 	}
-	heartbeat := s.duration("heartbeat", timings["lan"].Heartbeat, shortest, longest, " (from 10ms with allow_unsafe: true)")
-	s.require("heartbeat", "a duration; or use timing: lan or timing: wan")
+	heartbeat := s.readDuration("heartbeat", timingPresets["lan"].Heartbeat, minHeartbeat, maxTimeout, " (from 10ms with allow_unsafe: true)")
+	s.requireKey("heartbeat", "a duration; or use timing: lan or timing: wan")
 	return Timing{
 		Heartbeat: heartbeat,
-		Election:  s.duration("election", heartbeat, heartbeat, longest, " (not under heartbeat)"),
-		Lease:     s.duration("lease", heartbeat/2, max(heartbeat*2/5, 5*time.Millisecond), heartbeat/2, " (0.4 to 0.5 of heartbeat)"),
+		Election:  s.readDuration("election", heartbeat, heartbeat, maxTimeout, " (not under heartbeat)"),
+		Lease:     s.readDuration("lease", heartbeat/2, max(heartbeat*2/5, 5*time.Millisecond), heartbeat/2, " (0.4 to 0.5 of heartbeat)"),
 	}
 }
 
-func (s *section) log() Log {
-	l := s.child("log")
+func (s *section) readLog() Log {
+	l := s.readSection("log")
 	return Log{
-		Level:  l.oneOf("level", "info", "trace", "debug", "info", "warn", "error"),
-		Format: l.oneOf("format", "text", "text", "json"),
+		Level:  l.readOneOf("level", "info", "trace", "debug", "info", "warn", "error"),
+		Format: l.readOneOf("format", "text", "text", "json"),
 	}
 }

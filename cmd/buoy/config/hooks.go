@@ -12,39 +12,42 @@ import (
 // Hooks are the programs to run when this node's state changes. Each is an absolute path with arguments, or nil.
 type Hooks struct {
 	OnMaster, OnBackup, OnFault, OnStop []string
-	Notify                              []string // after each of the others, with four more arguments
+	Notify                              []string // runs after each of the other hooks, with four more arguments
 	Timeout                             time.Duration
 }
 
-func (s *section) hooks() Hooks {
-	h := s.child("hooks")
+func (s *section) readHooks() Hooks {
+	h := s.readSection("hooks")
 	return Hooks{
-		OnMaster: h.argv("on_master"),
-		OnBackup: h.argv("on_backup"),
-		OnFault:  h.argv("on_fault"),
-		OnStop:   h.argv("on_stop"),
-		Notify:   h.argv("notify"),
-		Timeout:  h.duration("timeout", 30*time.Second, 100*time.Millisecond, 5*time.Minute),
+		OnMaster: h.readArgv("on_master"),
+		OnBackup: h.readArgv("on_backup"),
+		OnFault:  h.readArgv("on_fault"),
+		OnStop:   h.readArgv("on_stop"),
+		Notify:   h.readArgv("notify"),
+		Timeout:  h.readDuration("timeout", 30*time.Second, 100*time.Millisecond, 5*time.Minute),
 	}
 }
 
-// alerts returns URLs without secrets, and file:PATH for files of URLs with secrets.
-func (s *section) alerts() []string {
-	hide := func(n ast.Node) (text string) { // from errors, unless it is a path
-		if text = n.GetToken().Value; !strings.HasPrefix(text, "file:") && !path.IsAbs(text) {
-			s.hidden = append(s.hidden, text)
+// readAlerts reads the destinations of alerts. Each is a URL without secrets, or file:PATH for a file that lists URLs
+// with secrets.
+func (s *section) readAlerts() []string {
+	// hide returns the text of n, and keeps it out of error messages unless it is a path.
+	hide := func(n ast.Node) string {
+		text := n.GetToken().Value
+		if !strings.HasPrefix(text, "file:") && !path.IsAbs(text) {
+			s.secretValues = append(s.secretValues, text)
 		}
 		return text
 	}
-	if n, ok := s.get("alerts").(ast.ScalarNode); ok {
+	if n, ok := s.readValueNode("alerts").(ast.ScalarNode); ok {
 		hide(n)
 	}
-	return elements(s, "alerts", func(n ast.Node) (entry, allowed string) {
+	return readList(s, "alerts", func(n ast.Node) (entry, allowed string) {
 		text := hide(n)
 		if file, ok := strings.CutPrefix(text, "file:"); ok {
 			name, found := strings.CutPrefix(file, credentialsPrefix)
 			if path.IsAbs(file) || found && name != "" && !strings.Contains(name, "/") {
-				return "file:" + s.expand("alerts", file), ""
+				return "file:" + s.expandCredentialPath("alerts", file), ""
 			}
 		}
 		if u, err := url.Parse(text); err == nil && u.User == nil && (u.Scheme == "smtp" || u.Scheme == "smtps") {

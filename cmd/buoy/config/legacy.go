@@ -13,8 +13,9 @@ import (
 // DigitalOceanTokenPath is the configuration of the assign-ip programs for keepalived, which holds the API token.
 const DigitalOceanTokenPath = "/etc/digitalocean.yaml"
 
-// LoadDigitalOceanToken reads the API token, the key apiToken, from such a configuration. Like those programs, it ignores
-// all other keys and the file's mode. The error is an [*Error], which never contains a line of the file.
+// LoadDigitalOceanToken reads the API token (the key apiToken) from a file like [DigitalOceanTokenPath]. As the assign-ip
+// programs do, it ignores all other keys and the file's mode. The error is an [*Error], which never contains a line of
+// the file.
 func LoadDigitalOceanToken(path string) (token string, err error) {
 	data, err := textfile.ReadArgument(path, textfile.MaxConfig)
 	if err == nil {
@@ -26,22 +27,22 @@ func LoadDigitalOceanToken(path string) (token string, err error) {
 	return token, nil
 }
 
-const notExpected = "line %d: unexpected text; wanted: apiToken: TOKEN"
+const unexpectedTextFormat = "line %d: unexpected text; wanted: apiToken: TOKEN"
 
 func parseToken(data []byte) (string, error) {
 	var old struct {
 		Token string `yaml:"apiToken"`
 	}
 	text := textfile.Decode(data)
-	if _, tooDeep := tokenize(text); tooDeep != nil {
-		return "", fmt.Errorf(notExpected, tooDeep.Position.Line)
+	if _, tooDeep := tokenizeWithLimits(text); tooDeep != nil {
+		return "", fmt.Errorf(unexpectedTextFormat, tooDeep.Position.Line)
 	}
 	if err := yaml.UnmarshalWithOptions([]byte(text), &old, yaml.AllowDuplicateMapKey()); err != nil {
 		line := 0
 		if syntax := yaml.Error(nil); errors.As(err, &syntax) && syntax.GetToken() != nil {
 			line = syntax.GetToken().Position.Line
 		}
-		return "", fmt.Errorf(notExpected, line)
+		return "", fmt.Errorf(unexpectedTextFormat, line)
 	}
 	token := strings.TrimSpace(old.Token)
 	if token == "" {

@@ -9,24 +9,24 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-// ExampleIP is the floating IP that `buoy convert` writes if it does not know the real one (RFC 5737).
+// ExampleIP is the documentation address (RFC 5737) that `buoy convert` writes if it does not know the real floating IP.
 var ExampleIP = netip.AddrFrom4([4]byte{192, 0, 2, 1})
 
-// placeholders warns about values that `buoy convert` has left for the operator to fill in.
-func (s *section) placeholders(c *Config) {
+// warnAboutPlaceholders warns about values that `buoy convert` has left for the operator to fill in.
+func (s *section) warnAboutPlaceholders(c *Config) {
 	if slices.Contains(c.FloatingIPs, ExampleIP) {
-		s.warn(s.at("floating_ips"), "give the address to keep", "floating_ips: %s is an example, and no machine can have it", ExampleIP)
+		s.addWarning(s.findKeyPosition("floating_ips"), "give the address to keep", "floating_ips: %s is an example, and no machine can have it", ExampleIP)
 	}
 	own := c.Node.Advertise.Addr()
 	if own.IsLoopback() && slices.ContainsFunc(c.Peers, func(p netip.AddrPort) bool { return !p.Addr().IsLoopback() }) {
-		s.warn(s.at("node"), "give this node's address on their network", "node.listen: the other members cannot reach %s", own)
+		s.addWarning(s.findKeyPosition("node"), "give this node's address on their network", "node.listen: the other members cannot reach %s", own)
 	}
 	if p := c.Provider.Command; p != nil && len(p.Claim) > 0 && p.Claim[0] == "/bin/false" {
-		s.warn(s.at("provider"), "give the program that does", "provider.command.claim: /bin/false moves no address")
+		s.addWarning(s.findKeyPosition("provider"), "give the program that does", "provider.command.claim: /bin/false moves no address")
 	}
 	for _, check := range c.Checks {
 		if run := check.Command; run != nil && len(run.Command) == 1 && (run.Command[0] == "/bin/false" || run.Command[0] == "/bin/true") {
-			s.warn(s.at("checks"), "give the real command", "checks: %s runs %s, which checks nothing", check.Name, run.Command[0])
+			s.addWarning(s.findKeyPosition("checks"), "give the real command", "checks: %s runs %s, which checks nothing", check.Name, run.Command[0])
 		}
 	}
 }
@@ -34,9 +34,9 @@ func (s *section) placeholders(c *Config) {
 // keepalivedConf matches a line of a keepalived.conf, or of a file that it includes.
 var keepalivedConf = regexp.MustCompile(`(?m)^\s*(@\S+\s+)?(global_defs|authentication|include[a-z]?|(vrrp|virtual|static)_\w+)([ \t{]|$)|^[^#:\n]*\bauth_pass\s`)
 
-// notKeepalived returns an error if data is a keepalived.conf. Unlike errors in the YAML, it does not show the text, which
-// may have a password.
-func notKeepalived(data []byte) error {
+// rejectKeepalivedConf returns an error if data is a keepalived.conf. Unlike a YAML error, this error does not quote the
+// text, which may contain a password.
+func rejectKeepalivedConf(data []byte) error {
 	if keepalivedConf.MatchString(textfile.Decode(data)) {
 		return errors.New("is a keepalived.conf; translate it with: buoy convert FILE")
 	}

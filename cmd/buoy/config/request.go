@@ -8,21 +8,21 @@ import (
 
 // Request says for which site a URL is requested, and which certificates are accepted.
 type Request struct {
-	Host       string // the Host header; "": that of the URL
-	ServerName string // the name in the certificate; "": the host of the URL
-	CAFile     string // "": the system's CAs
+	Host       string // the Host header; if empty, the host of the URL
+	ServerName string // the name in the certificate; if empty, the host of the URL
+	CAFile     string // if empty, the system's CAs are trusted
 	Insecure   bool   // accept any certificate
 }
 
-// request reads what belongs to the URL target, which may be "".
-func (s *section) request(target string) Request {
+// readRequest reads the keys that say how the URL target is requested. target may be "".
+func (s *section) readRequest(target string) Request {
 	r := Request{
-		Host:     s.text("host", "", "the name of a site, such as www.example.com", isHost),
-		CAFile:   s.text("ca_file", "", "an absolute path of a file of certificates (PEM), such as /etc/ssl/own-ca.pem", path.IsAbs),
-		Insecure: s.boolean("insecure", false),
+		Host:     s.readString("host", "", "the name of a site, such as www.example.com", isHost),
+		CAFile:   s.readString("ca_file", "", "an absolute path of a file of certificates (PEM), such as /etc/ssl/own-ca.pem", path.IsAbs),
+		Insecure: s.readBool("insecure", false),
 	}
-	site, _ := url.Parse("//" + r.Host) // cannot fail: isHost has accepted it
-	r.ServerName = s.text("server_name", site.Hostname(), "a name in the certificate, such as www.example.com",
+	site, _ := url.Parse("//" + r.Host) // This cannot fail: isHost has accepted the host.
+	r.ServerName = s.readString("server_name", site.Hostname(), "a name in the certificate, such as www.example.com",
 		func(v string) bool { return isHost(v) && !strings.ContainsAny(v, ":*") })
 
 	for _, key := range []string{"host", "server_name", "ca_file", "insecure"} {
@@ -30,12 +30,12 @@ func (s *section) request(target string) Request {
 		if key == "host" {
 			scheme = "http"
 		}
-		if s.has(key) && (key != "insecure" || r.Insecure) && !strings.HasPrefix(target, scheme) {
-			s.warn(s.at(key), "", "%s: has no effect without a URL of %s", s.name(key), scheme)
+		if s.hasValue(key) && (key != "insecure" || r.Insecure) && !strings.HasPrefix(target, scheme) {
+			s.addWarning(s.findKeyPosition(key), "", "%s: has no effect without a URL of %s", s.qualifyKey(key), scheme)
 		}
 	}
 	if r.Insecure && r.CAFile != "" {
-		s.warn(s.at("ca_file"), "", "%s: has no effect with insecure: true", s.name("ca_file"))
+		s.addWarning(s.findKeyPosition("ca_file"), "", "%s: has no effect with insecure: true", s.qualifyKey("ca_file"))
 	}
 	return r
 }
@@ -53,9 +53,9 @@ func isURL(v string) bool {
 		u.Host != "unix:" // nginx's form of a unix socket
 }
 
-// monitor returns a URL, or tcp://host:port.
-func (s *section) monitor(key string) string {
-	return s.text(key, "", "a URL such as http://127.0.0.1:80/path, without user and password, or tcp://127.0.0.1:80", func(v string) bool {
+// readMonitor reads the monitor of a haproxy check, which is a URL or tcp://host:port.
+func (s *section) readMonitor(key string) string {
+	return s.readString(key, "", "a URL such as http://127.0.0.1:80/path, without user and password, or tcp://127.0.0.1:80", func(v string) bool {
 		address, tcp := strings.CutPrefix(v, "tcp://")
 		return tcp && IsHostPort(address) || isURL(v)
 	})

@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	longestGrace = time.Minute
-	maxPorts     = 16
+	maxRestartGrace = time.Minute
+	maxPorts        = 16
 )
 
-// restartGrace reads how long the daemon may be away without losing its addresses.
-func (s *section) restartGrace(c *Config) time.Duration {
+// readRestartGrace reads how long the daemon may be away without losing its addresses.
+func (s *section) readRestartGrace(c *Config) time.Duration {
 	if c.Provider.Layer2 == nil {
-		return s.duration("restart_grace", 10*time.Second, 0, longestGrace)
+		return s.readDuration("restart_grace", 10*time.Second, 0, maxRestartGrace)
 	}
-	if s.duration("restart_grace", 0, 0, longestGrace) > 0 {
-		s.warn(s.at("restart_grace"), "", "restart_grace has no effect with provider layer2: this machine has the addresses only while the daemon runs")
+	if s.readDuration("restart_grace", 0, 0, maxRestartGrace) > 0 {
+		s.addWarning(s.findKeyPosition("restart_grace"), "", "restart_grace has no effect with provider layer2: this machine has the addresses only while the daemon runs")
 	}
 	return 0
 }
 
-// ports reads the ports that clients use. By default they are those of the URLs that the checks ask.
-func (s *section) ports(checks []Check) []uint16 {
+// readPorts reads the ports that clients use. The default is the ports of the local URLs that the checks request.
+func (s *section) readPorts(checks []Check) []uint16 {
 	seen := map[int]bool{}
-	ports := elements(s, "ports", func(n ast.Node) (uint16, string) {
-		port, ok := integerOf(n)
+	ports := readList(s, "ports", func(n ast.Node) (uint16, string) {
+		port, ok := asInt(n)
 		switch {
 		case !ok || port < 1 || port > 65535:
 			return 0, "a port on which clients reach HAProxy, 1..65535"
@@ -42,16 +42,16 @@ func (s *section) ports(checks []Check) []uint16 {
 		return uint16(port), ""
 	})
 	if len(ports) > maxPorts {
-		s.fail(s.at("ports"), "ports: found %d; allowed: at most %d", len(ports), maxPorts)
+		s.addProblem(s.findKeyPosition("ports"), "ports: found %d; allowed: at most %d", len(ports), maxPorts)
 	}
 	if len(ports) == 0 {
-		return monitorPorts(checks)
+		return findMonitorPorts(checks)
 	}
 	return ports
 }
 
-// monitorPorts returns the ports of the URLs on this machine that the checks ask.
-func monitorPorts(checks []Check) []uint16 {
+// findMonitorPorts returns the ports of the URLs on this machine that the checks request.
+func findMonitorPorts(checks []Check) []uint16 {
 	var ports []uint16
 	for _, c := range checks {
 		target := ""
@@ -61,20 +61,21 @@ func monitorPorts(checks []Check) []uint16 {
 		case c.HTTP != nil:
 			target = c.HTTP.URL
 		}
-		if port, ok := localPort(target); ok && !slices.Contains(ports, port) {
+		if port, ok := parseLocalPort(target); ok && !slices.Contains(ports, port) {
 			ports = append(ports, port)
 		}
 	}
 	return ports
 }
 
-// localPort returns the port of a URL that names this machine.
-func localPort(target string) (uint16, bool) {
+// parseLocalPort returns the port of the URL target. It returns false if the URL does not name this machine.
+func parseLocalPort(target string) (uint16, bool) {
 	u, err := url.Parse(target)
 	if err != nil || !isLocal(u) {
 		return 0, false
 	}
-	text := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+	defaultPorts := map[string]string{"http": "80", "https": "443"}
+	text := cmp.Or(u.Port(), defaultPorts[u.Scheme])
 	port, err := strconv.ParseUint(text, 10, 16)
 	return uint16(port), err == nil
 }
@@ -85,10 +86,10 @@ func isLocal(u *url.URL) bool {
 	return u.Hostname() == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
-func (s *section) bridge() Bridge {
-	b := s.child("bridge")
+func (s *section) readBridge() Bridge {
+	b := s.readSection("bridge")
 	return Bridge{
-		ClientAddress: b.oneOf("client_address", ClientAddressKept, ClientAddressKept, ClientAddressLost),
-		MoveAfter:     b.duration("move_after", 5*time.Second, 0, 5*time.Minute),
+		ClientAddress: b.readOneOf("client_address", ClientAddressKept, ClientAddressKept, ClientAddressLost),
+		MoveAfter:     b.readDuration("move_after", 5*time.Second, 0, 5*time.Minute),
 	}
 }

@@ -8,71 +8,75 @@ import (
 	"github.com/goccy/go-yaml/token"
 )
 
-// section is one mapping. Each key is read once by a getter of values.go, so finish knows which keys exist.
+// section is one YAML mapping that is being read. Its read methods record each key that they look up, so validateKeys can
+// tell which keys of the file are unknown.
 type section struct {
 	*document
-	path     string          // "checks[0].haproxy"; "": top level
-	start    *token.Position // the position of problems with absent keys
-	other    ast.Node        // the value, if it is no mapping
-	entries  map[string]entry
-	order    []string // keys in the order of the file
-	known    []string // keys that getters have read
-	required []requirement
-	kinds    []string // exactly one of these keys is required
+	path       string          // such as "checks[0].haproxy"; empty at the top level
+	start      *token.Position // the position of problems with absent keys
+	nonMapping ast.Node        // the value, if it is not a mapping
+	entries    map[string]entry
+	keysInFile []string // keys in the order of the file
+	knownKeys  []string // keys that the read methods have looked up
+	required   []requirement
+	kinds      []string // exactly one of these keys is required
 }
 
+// requirement is a key that must have a value, and the description of that value for the error.
 type requirement struct{ key, allowed string }
 
+// entry is the position of a key, and its value.
 type entry struct {
 	key   *token.Position
-	value ast.Node // nil: no value
+	value ast.Node // nil if the key has no value
 }
 
-// section returns the mapping n. It has no keys if n is something else, which finish reports, or nil: no value
-// (`digitalocean:`) means all defaults.
-func (d *document) section(path string, n ast.Node, start *token.Position) *section {
+// newSection returns the section for the mapping n. If n is nil, as for `digitalocean:` without a value, all keys have
+// their defaults. If n is not a mapping, the section is empty too, and validateKeys reports the problem.
+func (d *document) newSection(path string, n ast.Node, start *token.Position) *section {
 	s := &section{document: d, path: path, start: start, entries: map[string]entry{}}
 	d.sections = append(d.sections, s)
 	m, ok := n.(*ast.MappingNode)
 	if !ok {
-		s.other = n
+		s.nonMapping = n
 		return s
 	}
 	for _, pair := range m.Values {
 		key := pair.Key.GetToken()
 		if first, twice := s.entries[key.Value]; twice {
-			d.fail(key.Position, "%s: given twice, first on line %d; keep one", s.name(key.Value), first.key.Line)
+			d.addProblem(key.Position, "%s: given twice, first on line %d; keep one", s.qualifyKey(key.Value), first.key.Line)
 			continue
 		}
-		s.entries[key.Value] = entry{key.Position, notNull(pair.Value)}
-		s.order = append(s.order, key.Value)
+		s.entries[key.Value] = entry{key.Position, dropNull(pair.Value)}
+		s.keysInFile = append(s.keysInFile, key.Value)
 	}
 	return s
 }
 
-func (s *section) name(key string) string {
+// qualifyKey returns the full name of key, such as node.listen.
+func (s *section) qualifyKey(key string) string {
 	if s.path == "" {
 		return key
 	}
 	return s.path + "." + key
 }
 
-// get returns the value of key, nil if it is absent, and records that the key exists.
-func (s *section) get(key string) ast.Node {
-	if !slices.Contains(s.known, key) {
-		s.known = append(s.known, key)
+// readValueNode returns the value of key, or nil if the key is absent. It records the key as known.
+func (s *section) readValueNode(key string) ast.Node {
+	if !slices.Contains(s.knownKeys, key) {
+		s.knownKeys = append(s.knownKeys, key)
 	}
 	return s.entries[key].value
 }
 
-// given reports whether key is present, with a value or without.
-func (s *section) given(key string) bool {
+// hasKey reports whether key is present, with a value or without.
+func (s *section) hasKey(key string) bool {
 	_, given := s.entries[key]
 	return given
 }
 
-// has reports whether key has a value other than "" and [].
-func (s *section) has(key string) bool {
+// hasValue reports whether key has a value other than "" and [].
+func (s *section) hasValue(key string) bool {
 	n := s.entries[key].value
 	if list, ok := n.(*ast.SequenceNode); ok {
 		return len(list.Values) > 0
@@ -80,71 +84,75 @@ func (s *section) has(key string) bool {
 	return n != nil && n.GetToken().Value != ""
 }
 
-// at returns the position of key, or that of the section if the key is absent.
-func (s *section) at(key string) *token.Position {
+// findKeyPosition returns the position of key, or the position of the section if the key is absent.
+func (s *section) findKeyPosition(key string) *token.Position {
 	if e, ok := s.entries[key]; ok {
 		return e.key
 	}
 	return s.start
 }
 
-// wrong records that the value of key is not what is allowed.
-func (s *section) wrong(key, allowed string) {
+// rejectValue records a problem with the value of key. allowed describes the valid values.
+func (s *section) rejectValue(key, allowed string) {
 	n := s.entries[key].value
-	s.fail(at(n), "%s: found %s; allowed: %s", s.name(key), describe(n), allowed)
+	s.addProblem(findPosition(n), "%s: found %s; allowed: %s", s.qualifyKey(key), describeNode(n), allowed)
 }
 
-// require makes finish record a problem if key is absent or empty. Its getter reports other problems.
-func (s *section) require(key, allowed string) {
+// requireKey makes validateKeys record a problem if key is absent or empty. The method that reads the key reports invalid
+// values.
+func (s *section) requireKey(key, allowed string) {
 	s.required = append(s.required, requirement{key, allowed})
 }
 
-// child returns the mapping of key. If it is absent, all getters of the child return their defaults.
-func (s *section) child(key string) *section {
-	return s.section(s.name(key), s.get(key), s.at(key))
+// readSection returns the mapping under key. If the key is absent, all read methods of the result return their defaults.
+func (s *section) readSection(key string) *section {
+	return s.newSection(s.qualifyKey(key), s.readValueNode(key), s.findKeyPosition(key))
 }
 
-// kind returns which of the keys in kinds is given. finish records a problem unless it is exactly one.
-func (s *section) kind(kinds []string) string {
-	s.kinds, s.known = kinds, append(s.known, kinds...)
-	if i := slices.IndexFunc(kinds, s.given); i >= 0 {
+// readKind returns the first key of kinds that the section has, or "". validateKeys records a problem unless the section
+// has exactly one of these keys.
+func (s *section) readKind(kinds []string) string {
+	s.kinds = kinds
+	s.knownKeys = append(s.knownKeys, kinds...)
+	if i := slices.IndexFunc(kinds, s.hasKey); i >= 0 {
 		return kinds[i]
 	}
 	return ""
 }
 
-// list returns the elements of key. given is false if the key is absent or has no value.
-func (s *section) list(key string) (nodes []ast.Node, given bool) {
-	n := s.get(key)
+// readListNodes returns the elements of key. given is false if the key is absent or has no value.
+func (s *section) readListNodes(key string) (nodes []ast.Node, given bool) {
+	n := s.readValueNode(key)
 	if n == nil {
 		return nil, false
 	}
 	seq, ok := n.(*ast.SequenceNode)
 	if !ok {
-		s.wrong(key, "a list: items in [ ], or one a line after \"- \"")
+		s.rejectValue(key, "a list: items in [ ], or one a line after \"- \"")
 		return nil, true
 	}
 	return seq.Values, true
 }
 
-// notNull returns nil for a null value, so that the key counts as absent.
-func notNull(n ast.Node) ast.Node {
+// dropNull returns n, or nil if n is a null value, so that its key counts as absent.
+func dropNull(n ast.Node) ast.Node {
 	if _, null := n.(*ast.NullNode); null {
 		return nil
 	}
 	return n
 }
 
-// at returns the position of n. The token of a block mapping is the colon after its first key, so that key counts.
-func at(n ast.Node) *token.Position {
+// findPosition returns the position of n. For a block mapping it returns the position of the first key, because the
+// mapping's own token is the colon after that key.
+func findPosition(n ast.Node) *token.Position {
 	if m, ok := n.(*ast.MappingNode); ok && !m.IsFlowStyle && len(m.Values) > 0 {
 		return m.Values[0].Key.GetToken().Position
 	}
 	return n.GetToken().Position
 }
 
-// describe returns what was found, for an error message.
-func describe(n ast.Node) string {
+// describeNode returns the words for n that follow "found" in an error message.
+func describeNode(n ast.Node) string {
 	tk := n.GetToken()
 	switch n.(type) {
 	case *ast.IntegerNode, *ast.FloatNode, *ast.InfinityNode, *ast.NanNode:

@@ -11,99 +11,102 @@ import (
 	"github.com/buoy-lb/buoy/assigner/clouds"
 )
 
-// ownAddress stands for the machine's address in a shared configuration, as in a URL.
-const ownAddress = "{address}"
+// addressPlaceholder stands for the machine's own address in a shared configuration. Compose replaces it with the address
+// in the form that a URL needs.
+const addressPlaceholder = "{address}"
 
 // Shared is what a new machine gets of a member's configuration.
 type Shared struct {
-	Text  string       // YAML, for Compose
-	Files []SharedFile // with secrets
+	Text  string       // the YAML to pass to Compose
+	Files []SharedFile // the files with secrets to copy to the new machine
 	Needs []string     // paths of programs and certificates that Text names, which the new machine must have
 }
 
-// SharedFile is a file with secrets: its path on this machine, and on the new one.
+// SharedFile is a file with secrets. Here is its path on this machine, and There its path on the new machine.
 type SharedFile struct{ Here, There string }
 
-// The keys that are for one machine only, and those that are nothing for a witness.
+// ownKeys apply to one machine only, and are never shared. balancerKeys are not shared with a witness.
 var (
 	ownKeys      = []string{"node", "priority", "peers", "bootstrap_expect", "socket", "secret_file"}
 	balancerKeys = []string{"provider", "floating_ips", "spread", "checks", "ports", "bridge"}
 )
 
-// Share returns what a new machine with that role gets. token is whether the API token comes along; a witness never gets
-// it.
+// Share returns the part of the configuration that a new machine with the given role gets. token says whether to include
+// the API token, which a witness never gets.
 func (c *Config) Share(role string, token bool) Shared {
 	var s Shared
-	top := treeOf(new(document).mapping([]byte(c.Source))).(mapping).without(ownKeys...)
+	top := buildTree(new(document).parseYAML([]byte(c.Source))).(mapping).withoutKeys(ownKeys...)
 	if role == RoleWitness {
-		top = top.without(balancerKeys...)
+		top = top.withoutKeys(balancerKeys...)
 	} else {
-		if p := top.child("provider"); p != nil {
-			top = top.with("provider", p.with(c.Provider.Kind, c.shareProvider(&s, p.child(c.Provider.Kind), token)))
+		if p := top.findChild("provider"); p != nil {
+			top = top.withKey("provider", p.withKey(c.Provider.Kind, c.shareProvider(&s, p.findChild(c.Provider.Kind), token)))
 		}
-		s.needChecks(c.Checks)
+		s.addFilesOfChecks(c.Checks)
 	}
 	if c.TLS != nil {
-		top = top.with("tls", s.shareTLS(*c.TLS))
+		top = top.withKey("tls", s.shareTLS(*c.TLS))
 	} else {
-		s.Files = append(s.Files, SharedFile{c.SecretFile, installed("secret")})
+		s.Files = append(s.Files, SharedFile{c.SecretFile, toStandardPath("secret")})
 	}
 	if len(c.Alerts) > 0 {
-		top = top.with("alerts", s.shareAlerts(c.Alerts))
+		top = top.withKey("alerts", s.shareAlerts(c.Alerts))
 	}
 	for _, argv := range [][]string{c.Hooks.OnMaster, c.Hooks.OnBackup, c.Hooks.OnFault, c.Hooks.OnStop, c.Hooks.Notify} {
-		s.need(argv...)
+		s.addNeededFile(argv...)
 	}
-	s.Text = c.forAnyAddress(top).String()
+	s.Text = c.replaceOwnAddresses(top).String()
 	slices.Sort(s.Needs)
 	s.Needs = slices.Compact(s.Needs)
 	return s
 }
 
-// installed returns the standard path of a file.
-func installed(name string) string { return path.Join("/etc/buoy", path.Base(name)) }
+// toStandardPath returns the path in /etc/buoy for a file of this name.
+func toStandardPath(name string) string { return path.Join("/etc/buoy", path.Base(name)) }
 
-// need adds a file, such as the program of a command.
-func (s *Shared) need(argv ...string) {
+// addNeededFile adds argv[0], which is a file or the program of a command, to s.Needs unless it is empty.
+func (s *Shared) addNeededFile(argv ...string) {
 	if len(argv) > 0 && argv[0] != "" {
 		s.Needs = append(s.Needs, argv[0])
 	}
 }
 
-func (s *Shared) needChecks(checks []Check) {
+// addFilesOfChecks adds the programs and CA files that the checks use to s.Needs.
+func (s *Shared) addFilesOfChecks(checks []Check) {
 	for _, check := range checks {
 		switch {
 		case check.Command != nil:
-			s.need(check.Command.Command...)
+			s.addNeededFile(check.Command.Command...)
 		case check.HTTP != nil:
-			s.need(check.HTTP.Request.CAFile)
+			s.addNeededFile(check.HTTP.Request.CAFile)
 		case check.HAProxy != nil:
-			s.need(check.HAProxy.Request.CAFile)
+			s.addNeededFile(check.HAProxy.Request.CAFile)
 		}
 	}
 }
 
-// shareProvider returns the keys of the provider without the number of this machine and the path of the token.
+// shareProvider returns the keys of the provider without this machine's ID and without the path of the token. It adds the
+// files that the provider needs to s.
 func (c *Config) shareProvider(s *Shared, keys mapping, token bool) mapping {
 	cloud := clouds.Of(c.Provider.Kind)
 	switch p := c.Provider; {
 	case p.Cloud != nil && token:
-		s.Files = append(s.Files, SharedFile{p.Cloud.TokenFile, installed(cloud.TokenFile)})
+		s.Files = append(s.Files, SharedFile{p.Cloud.TokenFile, toStandardPath(cloud.TokenFile)})
 	case p.Command != nil:
-		s.need(p.Command.Claim...)
-		s.need(p.Command.Holder...)
+		s.addNeededFile(p.Command.Claim...)
+		s.addNeededFile(p.Command.Holder...)
 	}
-	return append(mapping{}, keys.without("token_file", cloud.IDKey)...)
+	return append(mapping{}, keys.withoutKeys("token_file", cloud.IDKey)...)
 }
 
-// shareTLS returns the paths of the certificates, which do not come along. Those of systemd's credentials get standard
-// ones.
+// shareTLS returns the section "tls" for the new machine, and adds its files to s.Needs: certificates are not copied. A
+// path among systemd's credentials becomes a path in /etc/buoy.
 func (s *Shared) shareTLS(t TLS) mapping {
 	keys := mapping{}
 	for _, file := range []pair{{"cert_file", t.CertFile}, {"key_file", t.KeyFile}, {"ca_file", t.CAFile}} {
 		path := file.value.(string)
 		if isCredential(path) {
-			path = installed(path)
+			path = toStandardPath(path)
 		}
 		keys = append(keys, pair{file.key, path})
 		s.Needs = append(s.Needs, path)
@@ -111,13 +114,14 @@ func (s *Shared) shareTLS(t TLS) mapping {
 	return keys
 }
 
-// shareAlerts returns the alerts with standard paths.
+// shareAlerts returns the list of alerts for the new machine. It adds each file of URLs to s.Files, under a path in
+// /etc/buoy.
 func (s *Shared) shareAlerts(alerts []string) (list []any) {
 	for _, entry := range alerts {
 		if here, ok := strings.CutPrefix(entry, "file:"); ok {
-			there := installed("alerts")
+			there := toStandardPath("alerts")
 			for n := 2; slices.ContainsFunc(s.Files, func(f SharedFile) bool { return f.There == there }); n++ {
-				there = installed(fmt.Sprintf("alerts-%d", n))
+				there = toStandardPath(fmt.Sprintf("alerts-%d", n))
 			}
 			s.Files = append(s.Files, SharedFile{here, there})
 			entry = "file:" + there
@@ -127,28 +131,28 @@ func (s *Shared) shareAlerts(alerts []string) (list []any) {
 	return list
 }
 
-// forAnyAddress replaces the addresses of this node, also in URLs. If the status page is at another address of this
-// machine, the new one gets the default.
-func (c *Config) forAnyAddress(top mapping) mapping {
+// replaceOwnAddresses replaces the addresses of this node with addressPlaceholder, also inside URLs. If the status page
+// listens on another address of this machine, the key http is dropped, so that the new machine uses the default.
+func (c *Config) replaceOwnAddresses(top mapping) mapping {
 	own := []netip.Addr{c.Node.Listen.Addr(), c.Node.Advertise.Addr()}
-	http, _ := netip.ParseAddrPort(c.HTTP) // fails if it is off
+	http, _ := netip.ParseAddrPort(c.HTTP) // The result is invalid if the listener is off.
 	switch ip := http.Addr(); {
 	case slices.Contains(own, ip):
-		top = top.with("http", fmt.Sprintf("%s:%d", ownAddress, http.Port()))
+		top = top.withKey("http", fmt.Sprintf("%s:%d", addressPlaceholder, http.Port()))
 	case http.IsValid() && !ip.IsLoopback() && !ip.IsUnspecified():
-		top = top.without("http")
+		top = top.withoutKeys("http")
 	}
 	for _, ip := range own {
 		if !ip.IsUnspecified() {
-			address := regexp.MustCompile(`(^|[^\w.])` + regexp.QuoteMeta(hostOf(ip)) + `($|[^\w.])`)
-			eachText(top, func(text string) string { return address.ReplaceAllString(text, "${1}"+ownAddress+"${2}") })
+			address := regexp.MustCompile(`(^|[^\w.])` + regexp.QuoteMeta(formatURLHost(ip)) + `($|[^\w.])`)
+			replaceStrings(top, func(text string) string { return address.ReplaceAllString(text, "${1}"+addressPlaceholder+"${2}") })
 		}
 	}
 	return top
 }
 
-// hostOf returns ip as in a URL.
-func hostOf(ip netip.Addr) string {
+// formatURLHost formats ip as the host of a URL, with brackets around an IPv6 address.
+func formatURLHost(ip netip.Addr) string {
 	if ip.Is6() {
 		return "[" + ip.String() + "]"
 	}

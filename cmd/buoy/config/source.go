@@ -9,14 +9,14 @@ import (
 	"github.com/goccy/go-yaml/ast"
 )
 
-// source is the text of a configuration. Its methods return the text as it is where they do not find their way, which
-// differsOnlyBy then notices.
+// source is the text of a configuration that is being edited. If a method cannot find the place to change, it returns the
+// text unchanged, and differsOnlyBy then rejects the edit.
 type source string
 
-// parse returns the top-level mapping; nil if there is none.
-func (s source) parse() *ast.MappingNode { return new(document).mapping([]byte(s)) }
+// parse returns the top-level mapping, or nil if the text has no such mapping.
+func (s source) parse() *ast.MappingNode { return new(document).parseYAML([]byte(s)) }
 
-// findEntry returns the entry of key; nil if n is no mapping, or lacks the key.
+// findEntry returns the entry of key, or nil if n is not a mapping or lacks the key.
 func findEntry(n ast.Node, key string) *ast.MappingValueNode {
 	if m, ok := n.(*ast.MappingNode); ok && m != nil {
 		for _, e := range m.Values {
@@ -37,7 +37,7 @@ func (s source) setInCheck(index int, p pair) source {
 	}
 	keys := fmt.Sprintf("{%s: %s}", p.key, formatFlow(p.value))
 	if list == nil { // The file relies on the default check.
-		return s.set(top, pair{"checks", literal("[{haproxy: " + keys + "}]")})
+		return s.setKey(top, pair{"checks", literal("[{haproxy: " + keys + "}]")})
 	}
 	if index >= len(list.Values) {
 		return s
@@ -47,25 +47,26 @@ func (s source) setInCheck(index int, p pair) source {
 		return s
 	}
 	if m, ok := check.Value.(*ast.MappingNode); ok && len(m.Values) > 0 {
-		return s.set(m, p)
+		return s.setKey(m, p)
 	}
 	return s.replaceValue(check, keys, true)
 }
 
-// formatFlow returns a value as it can stand between brackets, where some readers take a colon for the end of a key.
+// formatFlow formats a value for use between brackets. It quotes every string, because some YAML parsers take a colon
+// there for the end of a key.
 func formatFlow(value any) string {
 	if text, ok := value.(string); ok {
 		return fmt.Sprintf("%q", text)
 	}
-	return scalar(value)
+	return formatInline(value)
 }
 
-// set gives a key of m a value, and adds the key if it is missing.
-func (s source) set(m *ast.MappingNode, p pair) source {
+// setKey gives a key of m a value, and adds the key if it is missing.
+func (s source) setKey(m *ast.MappingNode, p pair) source {
 	if m == nil || len(m.Values) == 0 {
 		return s
 	}
-	value := scalar(p.value)
+	value := formatInline(p.value)
 	if m.IsFlowStyle {
 		value = formatFlow(p.value)
 	}
@@ -80,14 +81,15 @@ func (s source) set(m *ast.MappingNode, p pair) source {
 	if m.IsFlowStyle {
 		return s[:first] + source(p.key+": "+value+", ") + s[first:]
 	}
-	indent := strings.Repeat(" ", first-s.findLine(at(m.Values[0].Key).Line))
+	indent := strings.Repeat(" ", first-s.findLine(findPosition(m.Values[0].Key).Line))
 	return s.insertLine(s.findBlockEnd(m, indent), indent+p.key+": "+value)
 }
 
 // findLine returns the offset of the line with this number, or the length of s if there are fewer lines.
 func (s source) findLine(number int) (offset int) {
 	for line := range strings.Lines(string(s)) {
-		if number--; number <= 0 {
+		number--
+		if number <= 0 {
 			break
 		}
 		offset += len(line)
@@ -95,8 +97,8 @@ func (s source) findLine(number int) (offset int) {
 	return offset
 }
 
-// findKey returns the offset of an entry's key. The parser's columns can be a few letters off after a quoted text, so the
-// nearest place that spells the key counts.
+// findKey returns the offset of an entry's key. The parser's columns can be a few letters off after a quoted string, so
+// it takes the occurrence of the key that is nearest to the parser's column.
 func (s source) findKey(e *ast.MappingValueNode) int {
 	key := e.Key.GetToken()
 	start := s.findLine(key.Position.Line)
@@ -114,12 +116,13 @@ func (s source) findKey(e *ast.MappingValueNode) int {
 // findBlockEnd returns the offset behind the last line of a mapping whose keys have this indentation. Comments below that
 // line belong to what follows.
 func (s source) findBlockEnd(m *ast.MappingNode, indent string) int {
-	end := s.findLine(at(m.Values[len(m.Values)-1].Key).Line + 1)
+	end := s.findLine(findPosition(m.Values[len(m.Values)-1].Key).Line + 1)
 	offset := end
 	for line := range strings.Lines(string(s[end:])) {
 		offset += len(line)
 		switch text := strings.TrimSpace(line); {
 		case text == "" || text[0] == '#':
+			continue // Blank lines and comments do not extend the mapping.
 		case !strings.HasPrefix(line, indent) || text == "..." || text == "---":
 			return end
 		default:
@@ -141,7 +144,7 @@ func (s source) insertLine(offset int, line string) source {
 	return s[:offset] + source(line+ending) + s[offset:]
 }
 
-// These match a key, the space after its colon, and its value, which may be missing.
+// keyAndValue and the patterns built from it match a key, the space after its colon, and its value, which may be missing.
 const keyAndValue = `^[^:]+:([ \t]*|(?:\s|#.*)+)("(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|\[(?:#.*|[^\]])*\]|\{\s*\}|`
 
 var (
@@ -154,7 +157,7 @@ var (
 func (s source) replaceValue(e *ast.MappingValueNode, value string, inFlow bool) source {
 	pattern := blockEntry
 	switch {
-	case notNull(e.Value) == nil:
+	case dropNull(e.Value) == nil:
 		pattern, value = emptyEntry, " "+value
 	case inFlow:
 		pattern = flowEntry
@@ -167,24 +170,25 @@ func (s source) replaceValue(e *ast.MappingValueNode, value string, inFlow bool)
 	return s[:key+place[3]] + source(value) + s[key+place[1]:]
 }
 
-// replaceItems changes a list that has an item on each line. Items that stay keep their lines, and new ones take the lines
-// of those that go.
+// replaceItems replaces the items of a list that has one item on each line. Items that stay keep their lines, and new
+// items take the lines of removed items.
 func (s source) replaceItems(old *ast.SequenceNode, items []any) source {
 	var missing []string
 	for _, item := range items {
-		if !slices.ContainsFunc(old.Values, func(n ast.Node) bool { return n.GetToken().Value == scalar(item) }) {
-			missing = append(missing, scalar(item))
+		if !slices.ContainsFunc(old.Values, func(n ast.Node) bool { return n.GetToken().Value == formatInline(item) }) {
+			missing = append(missing, formatInline(item))
 		}
 	}
-	first := at(old.Values[0]).Line
+	first := findPosition(old.Values[0]).Line
 	indent, _, _ := strings.Cut(string(s[s.findLine(first):]), "-")
 	lines := strings.SplitAfter(string(s), "\n")
 	for _, n := range old.Values {
-		i, value := at(n).Line-1, n.GetToken().Value
+		i, value := findPosition(n).Line-1, n.GetToken().Value
 		switch {
 		case i >= len(lines): // The parser can miscount lines after a text of several lines.
 			return s
-		case slices.ContainsFunc(items, func(item any) bool { return scalar(item) == value }):
+		case slices.ContainsFunc(items, func(item any) bool { return formatInline(item) == value }):
+			continue // The item stays.
 		case len(missing) > 0:
 			lines[i], missing = strings.Replace(lines[i], value, missing[0], 1), missing[1:]
 		default:
@@ -193,7 +197,7 @@ func (s source) replaceItems(old *ast.SequenceNode, items []any) source {
 	}
 	s = source(strings.Join(lines, ""))
 	for i, value := range missing { // No line has been removed if items are still missing.
-		s = s.insertLine(s.findLine(at(old.Values[len(old.Values)-1]).Line+1+i), indent+"- "+value)
+		s = s.insertLine(s.findLine(findPosition(old.Values[len(old.Values)-1]).Line+1+i), indent+"- "+value)
 	}
 	return s
 }

@@ -2,7 +2,7 @@ package config
 
 import "github.com/goccy/go-yaml"
 
-// IsTemplate reports whether text is the buoy.yaml of the package, into which nobody has written the addresses yet.
+// IsTemplate reports whether text is the buoy.yaml that the package installs, with the addresses not yet filled in.
 func IsTemplate(text []byte) bool {
 	var c struct {
 		Node struct {
@@ -10,6 +10,6 @@ func IsTemplate(text []byte) bool {
 		} `yaml:"node"`
 		FloatingIPs []any `yaml:"floating_ips"`
 	}
-	_, tooDeep := tokenize(string(text))
+	_, tooDeep := tokenizeWithLimits(string(text))
 	return tooDeep == nil && yaml.Unmarshal(text, &c) == nil && c.Node.Listen == nil && c.FloatingIPs != nil && len(c.FloatingIPs) == 0
 }

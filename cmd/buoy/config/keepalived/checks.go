@@ -141,18 +141,18 @@ func (c *conversion) program(t check, p program) {
 func (c *conversion) pace(t check, kind string) {
 	defaults := config.CheckDefaults[kind]
 	rise, fall := min(t.rise, config.MaxRiseFall), min(t.fall, config.MaxRiseFall)
-	interval := min(max(t.interval, config.ShortestInterval), config.LongestInterval)
+	interval := min(max(t.interval, config.MinInterval), config.MaxInterval)
 	note := ""
-	if slow := time.Duration(fall) * interval; t.weight == 0 && slow > config.LongestDetection {
-		interval = config.LongestDetection / time.Duration(fall)
+	if slow := time.Duration(fall) * interval; t.weight == 0 && slow > config.MaxDetection {
+		interval = config.MaxDetection / time.Duration(fall)
 		note = fmt.Sprintf("was %s (%s); a failure has to count within %s",
-			config.FormatDuration(t.interval), c.cite(t.definition.at), config.FormatDuration(config.LongestDetection))
+			config.FormatDuration(t.interval), c.cite(t.definition.at), config.FormatDuration(config.MaxDetection))
 	}
-	timeout := min(max(cmp.Or(t.timeout, t.interval), config.ShortestTimeout), config.LongestTimeout)
+	timeout := min(max(cmp.Or(t.timeout, t.interval), config.MinTimeout), config.MaxTimeout)
 	if interval != defaults.Interval {
 		c.key(4, "interval: "+config.FormatDuration(interval), "%s", note)
 	}
-	if timeout != cmp.Or(defaults.Timeout, min(interval, config.LongestTimeout)) {
+	if timeout != cmp.Or(defaults.Timeout, min(interval, config.MaxTimeout)) {
 		c.key(4, "timeout: "+config.FormatDuration(timeout), "")
 	}
 	if rise != defaults.Rise {
