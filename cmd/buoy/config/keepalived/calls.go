@@ -16,54 +16,62 @@ import (
 const otherAPI = "other"
 
 var (
-	// unlike matches calls that only resemble those of clouds.All: Hetzner's dedicated servers have another API than its
-	// cloud, and private addresses have other calls there.
-	unlike = regexp.MustCompile(`(?i)robot-ws|alias.?ip`)
-	// others matches programs that use the API of another cloud.
-	others = regexp.MustCompile(`\b(aws|gcloud|az|openstack|oci|aliyun|tccli|yc|scw|exo|upctl|linode-cli|vultr-cli|ibmcloud) |` +
+	// lookalikeAPIPattern matches calls that only resemble the APIs of clouds.All. Hetzner's dedicated servers have a
+	// different API than its cloud, and its private addresses need different calls.
+	lookalikeAPIPattern = regexp.MustCompile(`(?i)robot-ws|alias.?ip`)
+	// otherCloudPattern matches programs that use the API of a cloud for which buoy has no provider.
+	otherCloudPattern = regexp.MustCompile(`\b(aws|gcloud|az|openstack|oci|aliyun|tccli|yc|scw|exo|upctl|linode-cli|vultr-cli|ibmcloud) |` +
 		`(?i)boto3|(api|robot-ws)\S*\.(vultr|linode|scaleway|ovh|exoscale|upcloud|your-server)\.`)
-	// moves matches what the calls have in common that move an address. Other calls update the DNS, or report the state.
-	moves = regexp.MustCompile(`(?i)floating|reserved|assign|associate|attach|move|failover|alias|ip-config|route`)
+	// moveCallPattern matches the words that are typical of a call that moves an address. Other calls to a cloud update the
+	// DNS, or report the state.
+	moveCallPattern = regexp.MustCompile(`(?i)floating|reserved|assign|associate|attach|move|failover|alias|ip-config|route`)
 )
 
 var (
-	// quoted matches text in quotation marks, with what shows that it is a command.
-	quoted  = regexp.MustCompile(`(-\w*c\s+|\b(system|run|call|exec|\w*open|check_\w+|shell_exec)\()?("(\\.|[^"\\\n])*"|'[^'\n]*')`)
-	inner   = regexp.MustCompile("\\$\\([^)]*|`[^`]*") // commands within such text
-	letters = regexp.MustCompile(`[g-zG-Z]`)           // which a list of addresses does not have
-	spoken  = regexp.MustCompile("(?m)(^|[\\s;&|])(echo|printf|logger|wall) [^\\n;&|$`]*")
+	// quotedTextPattern matches text in quotation marks, together with a prefix that marks the text as a command, such as
+	// "-c".
+	quotedTextPattern = regexp.MustCompile(`(-\w*c\s+|\b(system|run|call|exec|\w*open|check_\w+|shell_exec)\()?("(\\.|[^"\\\n])*"|'[^'\n]*')`)
+	// substitutionPattern matches the commands inside quoted text: $(...) and `...`.
+	substitutionPattern = regexp.MustCompile("\\$\\([^)]*|`[^`]*")
+	// nonHexLetterPattern matches a letter that a list of IP addresses cannot contain.
+	nonHexLetterPattern = regexp.MustCompile(`[g-zG-Z]`)
+	// messageCommandPattern matches a command that only prints or logs its arguments.
+	messageCommandPattern = regexp.MustCompile("(?m)(^|[\\s;&|])(echo|printf|logger|wall) [^\\n;&|$`]*")
 )
 
-// calls returns the text of a program without what it only says, such as a message for a chat.
-func (p program) calls() string {
-	text := quoted.ReplaceAllStringFunc(p.text, func(text string) string {
-		if strings.ContainsAny(text[:1], `"'`) && strings.Contains(text, " ") && letters.MatchString(text) {
-			return `"` + strings.Join(inner.FindAllString(text, -1), " ") + `"`
+// stripMessages returns the text of the program without the messages that it prints or sends, such as a line for a chat.
+// A message may name a cloud or an address without calling anything.
+func (p program) stripMessages() string {
+	text := quotedTextPattern.ReplaceAllStringFunc(p.text, func(text string) string {
+		if strings.ContainsAny(text[:1], `"'`) && strings.Contains(text, " ") && nonHexLetterPattern.MatchString(text) {
+			return `"` + strings.Join(substitutionPattern.FindAllString(text, -1), " ") + `"`
 		}
 		return text
 	})
-	return spoken.ReplaceAllString(text, "$1")
+	return messageCommandPattern.ReplaceAllString(text, "$1")
 }
 
-// api returns the provider whose API the program uses to move an address; otherAPI, or "" if it seems to use none.
-func (p program) api() string {
-	text := p.calls()
-	known := slices.IndexFunc(clouds.All, func(c clouds.Cloud) bool { return c.APIURL != "" && p.uses(c, text) })
+// detectAPI returns the name of the provider whose API the program uses to move an address. It returns otherAPI for an
+// API without a provider, and "" if the program seems to use no API.
+func (p program) detectAPI() string {
+	text := p.stripMessages()
+	known := slices.IndexFunc(clouds.All, func(c clouds.Cloud) bool { return c.APIURL != "" && p.usesCloud(c, text) })
 	switch {
-	case !moves.MatchString(text):
-	case unlike.MatchString(text):
+	case !moveCallPattern.MatchString(text):
+		return ""
+	case lookalikeAPIPattern.MatchString(text):
 		return otherAPI
 	case known >= 0:
 		return clouds.All[known].Name
-	case others.MatchString(text):
+	case otherCloudPattern.MatchString(text):
 		return otherAPI
 	}
 	return ""
 }
 
-// uses reports whether the calls of a program have the URL of a cloud's API, or one of the cloud's programs. The name of
-// a program is all that is known of one that cannot be read.
-func (p program) uses(c clouds.Cloud, calls string) bool {
+// usesCloud reports whether calls, the program's text, contains the host of the cloud's API or one of the cloud's tools.
+// A program whose text cannot be read is judged by its name.
+func (p program) usesCloud(c clouds.Cloud, calls string) bool {
 	api, err := url.Parse(c.APIURL)
 	if err == nil && strings.Contains(calls, api.Host) {
 		return true
@@ -76,30 +84,32 @@ func (p program) uses(c clouds.Cloud, calls string) bool {
 }
 
 var (
-	// machine matches the address of a machine, which does not move: a URL or a ping asks it, or it is called so.
-	machine = regexp.MustCompile(`(?i)(://(\S*@)?|\bping6? [^\n;|&]*|(server|host|node|peer|source|src|local|gateway|interface|own|my|self|primary)[\w-]*["']?[=: ] *["']?)` +
+	// machineAddressPattern matches the address of a machine, which does not move. Such an address is the target of a URL or
+	// a ping, or has a name like "server" or "peer".
+	machineAddressPattern = regexp.MustCompile(`(?i)(://(\S*@)?|\bping6? [^\n;|&]*|(server|host|node|peer|source|src|local|gateway|interface|own|my|self|primary)[\w-]*["']?[=: ] *["']?)` +
 		`\[?[0-9a-f]*[.:][0-9a-f.:]+`)
-	floating = regexp.MustCompile(`(?i)vip|virtual|floating|failover|reserved`)
+	floatingWordPattern = regexp.MustCompile(`(?i)vip|virtual|floating|failover|reserved`)
 )
 
-// withoutMachines returns the text without the addresses of machines.
-func withoutMachines(text string) string {
-	return machine.ReplaceAllStringFunc(text, func(text string) string {
-		if floating.MatchString(text) {
+// stripMachineAddresses returns the text without the addresses of machines.
+func stripMachineAddresses(text string) string {
+	return machineAddressPattern.ReplaceAllStringFunc(text, func(text string) string {
+		if floatingWordPattern.MatchString(text) {
 			return text
 		}
 		return ""
 	})
 }
 
-// addresses returns the IP addresses among the arguments, except for those of machines.
-func (p program) addresses() (ips []netip.Addr) {
+// findArgumentIPs returns the IP addresses among the program's arguments, except the addresses of machines.
+func (p program) findArgumentIPs() (ips []netip.Addr) {
 	if isShell(p.argv) {
-		return nil // they are in p.text
+		return nil // The addresses in a shell command are found in p.text.
 	}
-	words := slices.DeleteFunc(slices.Clone(p.argv), func(word string) bool { return strings.Contains(word, " ") }) // a message
+	isMessage := func(word string) bool { return strings.Contains(word, " ") }
+	words := slices.DeleteFunc(slices.Clone(p.argv), isMessage)
 	separates := func(r rune) bool { return strings.ContainsRune(` =/"'`, r) }
-	for _, word := range strings.FieldsFunc(withoutMachines(strings.Join(words, " ")), separates) {
+	for _, word := range strings.FieldsFunc(stripMachineAddresses(strings.Join(words, " ")), separates) {
 		if ip, ok := parseIP(word); ok {
 			ips = append(ips, ip)
 		}
@@ -107,24 +117,24 @@ func (p program) addresses() (ips []netip.Addr) {
 	return ips
 }
 
-// routed6 contains the IPv6 addresses in use. Others are found by mistake in text such as DropletKit::Client and
-// ${id::8}.
-var routed6 = netip.MustParsePrefix("2000::/3")
+// globalUnicast6 contains the IPv6 addresses that are routed on the internet. Text such as DropletKit::Client and
+// ${id::8} only looks like an address, and falls outside this prefix.
+var globalUnicast6 = netip.MustParsePrefix("2000::/3")
 
-// publicIPs returns the addresses in a text that a cloud could route.
-func publicIPs(text string) []netip.Addr {
+// findPublicIPs returns the addresses in a text that a cloud could route.
+func findPublicIPs(text string) []netip.Addr {
 	var found []netip.Addr
-	for _, word := range ipText.FindAllString(withoutMachines(text), -1) {
+	for _, word := range ipTextPattern.FindAllString(stripMachineAddresses(text), -1) {
 		a, err := netip.ParseAddr(word)
-		if err == nil && a.IsGlobalUnicast() && !config.IsPrivate(a) && (a.Is4() || routed6.Contains(a)) {
+		if err == nil && a.IsGlobalUnicast() && !config.IsPrivate(a) && (a.Is4() || globalUnicast6.Contains(a)) {
 			found = append(found, a)
 		}
 	}
 	return found
 }
 
-// distinct returns the addresses without duplicates.
-func distinct(ips []netip.Addr) (all []netip.Addr) {
+// removeDuplicates returns the addresses without duplicates.
+func removeDuplicates(ips []netip.Addr) (all []netip.Addr) {
 	for _, ip := range ips {
 		if !slices.Contains(all, ip) {
 			all = append(all, ip)

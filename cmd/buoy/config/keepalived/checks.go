@@ -12,133 +12,137 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 )
 
-// healthChecks writes the checks.
-func (c *conversion) healthChecks() {
-	checks := slices.DeleteFunc(c.tracked(), c.isKeepalived)
+// writeChecks writes the list of health checks, and explains each definition that does not become a check.
+func (c *conversion) writeChecks() {
+	var checks []check
+	for _, t := range c.readTrackedChecks() {
+		if t.looksForKeepalived() {
+			c.writeComment(0, "%s (%s) is left out: it looks for keepalived, which buoy replaces", t.name, c.formatPosition(t.definition.at))
+			continue
+		}
+		checks = append(checks, t)
+	}
 	if len(checks) == 0 {
-		c.key(0, "checks: []", "keepalived.conf has no checks to carry over; without this line buoy checks HAProxy")
+		c.writeKey(0, "checks: []", "keepalived.conf has no checks to carry over; without this line buoy checks HAProxy")
 	} else {
-		c.key(0, "checks:", "")
+		c.writeKey(0, "checks:", "")
 	}
 	names := map[string]bool{}
 	for i, t := range checks {
 		if i < config.MaxChecks {
-			c.check(t, names)
+			c.writeCheck(t, names)
 		} else {
-			c.say(2, "TODO: %s (%s) is left out: buoy runs at most %d checks; let one program do several", t.name, c.cite(t.definition.at), config.MaxChecks)
+			c.writeComment(2, "TODO: %s (%s) is left out: buoy runs at most %d checks; let one program do several", t.name, c.formatPosition(t.definition.at), config.MaxChecks)
 		}
 	}
-	for _, n := range c.file.all("vrrp_script", "vrrp_track_process") {
-		if !n.section {
-			c.untracked(n)
+	for _, n := range c.file.readAll("vrrp_script", "vrrp_track_process") {
+		if !n.isSection {
+			c.explainUntracked(n)
 		}
 	}
 }
 
-// isKeepalived reports whether a check looks for keepalived itself. There will be none, so the check would always fail.
-func (c *conversion) isKeepalived(t check) bool {
-	command, text := t.withoutShell()
-	found := keepalivedRuns.MatchString(text) || strings.HasPrefix(checkedProcess(command, text), "keepalived")
-	if found {
-		c.say(0, "%s (%s) is left out: it looks for keepalived, which buoy replaces", t.name, c.cite(t.definition.at))
-	}
-	return found
+// looksForKeepalived reports whether the check tests that keepalived itself runs. buoy replaces keepalived, so the check
+// would always fail.
+func (t check) looksForKeepalived() bool {
+	command, text := t.stripShell()
+	return keepalivedRunningPattern.MatchString(text) || strings.HasPrefix(findCheckedProcess(command, text), "keepalived")
 }
 
-// untracked says why a definition does not become a check.
-func (c *conversion) untracked(n *statement) {
-	name, where := n.arg(1), c.cite(n.at)
-	i := slices.IndexFunc(c.left, func(u unit) bool {
-		lines := strings.Split(u.tracks(), "\n")
+// explainUntracked writes a comment on why the definition n does not become a check.
+func (c *conversion) explainUntracked(n *statement) {
+	name, where := n.arg(1), c.formatPosition(n.at)
+	i := slices.IndexFunc(c.skippedUnits, func(u unit) bool {
+		lines := strings.Split(u.formatTracked(), "\n")
 		return slices.ContainsFunc(lines, func(line string) bool { return firstWord(line) == name })
 	})
 	switch {
-	case n.last("script", "process") == nil:
-		c.say(2, "%s (%s) runs nothing here", name, where)
-	case c.definition(n.words[0], name) != n:
-		c.say(2, "%s (%s): keepalived ignores it, because there is another one before it", name, where)
+	case n.readLast("script", "process") == nil:
+		c.writeComment(2, "%s (%s) runs nothing here", name, where)
+	case c.findDefinition(n.words[0], name) != n:
+		c.writeComment(2, "%s (%s): keepalived ignores it, because there is another one before it", name, where)
 	case i >= 0:
-		c.say(2, "%s (%s) is for %s", name, where, c.left[i].name())
+		c.writeComment(2, "%s (%s) is for %s", name, where, c.skippedUnits[i].name())
 	default:
-		c.say(2, "TODO: %s (%s) is tracked by no instance, so keepalived ignores it; add it if it should count", name, where)
+		c.writeComment(2, "TODO: %s (%s) is tracked by no instance, so keepalived ignores it; add it if it should count", name, where)
 	}
 }
 
-// check writes one check. names are those already used.
-func (c *conversion) check(t check, names map[string]bool) {
-	where := c.cite(t.definition.at)
-	c.key(2, "- name: "+scalar(unique(t.name, names)), "")
-	p := newProgram(t.definition.at, t.argv, t.loose)
-	c.sayFlaw(4, p, true)
+// writeCheck writes one check. names holds the names that earlier checks have taken.
+func (c *conversion) writeCheck(t check, names map[string]bool) {
+	where := c.formatPosition(t.definition.at)
+	c.writeKey(2, "- name: "+formatScalar(reserveCheckName(t.name, names)), "")
+	p := newProgram(t.definition.at, t.argv, t.unquotedArgs)
+	c.explainFlaw(4, p, true)
 	weightNote := ""
-	command, text := t.withoutShell()
-	process, address := checkedProcess(command, text), checkedAddress(command)
+	command, text := t.stripShell()
+	process, address := findCheckedProcess(command, text), findCheckedAddress(command)
 	switch {
 	case process == "haproxy":
-		c.key(4, "haproxy:", "also detects hangs, and checks 5 times a second (%s)", where)
-		c.key(6, `monitor: ""`, "TODO: the URL of a monitor-uri. For it and the stats socket: /usr/share/doc/buoy/examples/haproxy.cfg")
-		c.softWeight()
+		c.writeKey(4, "haproxy:", "also detects hangs, and checks 5 times a second (%s)", where)
+		c.writeKey(6, `monitor: ""`, "TODO: the URL of a monitor-uri. For it and the stats socket: /usr/share/doc/buoy/examples/haproxy.cfg")
+		c.explainSoftWeight()
 		weightNote = "a dead HAProxy only lowers the priority; without a weight the address moves"
 	case process != "":
-		c.key(4, "process: {name: "+scalar(process)+"}", "buoy detects its exit at once (%s)", where)
+		c.writeKey(4, "process: {name: "+formatScalar(process)+"}", "buoy detects its exit at once (%s)", where)
 	case address != "":
-		c.key(4, "tcp: {address: "+scalar(address)+"}", "")
-		c.pace(t, "tcp")
+		c.writeKey(4, "tcp: {address: "+formatScalar(address)+"}", "")
+		c.writeCheckTiming(t, "tcp")
 	default:
-		c.program(t, p)
+		c.writeCommandCheck(t, p)
 	}
 	if weight := min(max(t.weight, -config.MaxWeight), config.MaxWeight); weight != 0 {
-		c.key(4, fmt.Sprintf("weight: %d", weight), "%s", weightNote)
+		c.writeKey(4, fmt.Sprintf("weight: %d", weight), "%s", weightNote)
 	}
 	if t.reverse {
-		c.key(4, "reverse: true", "")
+		c.writeKey(4, "reverse: true", "")
 	}
 	if t.definition.at.file == t.line.at.file && t.definition.at.line > t.line.at.line {
-		c.say(4, "keepalived has ignored this check (%s): it is defined further down (%s)", c.cite(t.line.at), where)
+		c.writeComment(4, "keepalived has ignored this check (%s): it is defined further down (%s)", c.formatPosition(t.line.at), where)
 	}
 }
 
-// softWeight says when priorities such as 200 and 100, which are usual for keepalived, are too far apart for buoy. Those
-// of the other members are not known here.
-func (c *conversion) softWeight() {
-	const others, soft = 100, 20
-	if p := c.priority(c.unit); p < 255 && max(p-others, others-p) >= soft {
-		c.say(6, "priorities %d or more apart, such as %d here and %d elsewhere, keep the address at a HAProxy without servers (soft_weight)",
-			soft, p, others)
+// explainSoftWeight writes a comment if the priorities are too far apart for soft_weight to move the address, as the
+// usual 200 and 100 of keepalived are. The priorities of the other members are unknown, so it assumes the default.
+func (c *conversion) explainSoftWeight() {
+	const otherPriority, softWeight = 100, 20
+	if p := c.readPriority(c.unit); p < 255 && max(p-otherPriority, otherPriority-p) >= softWeight {
+		c.writeComment(6, "priorities %d or more apart, such as %d here and %d elsewhere, keep the address at a HAProxy without servers (soft_weight)",
+			softWeight, p, otherPriority)
 	}
 }
 
-// program writes a check that runs the same command.
-func (c *conversion) program(t check, p program) {
-	argv, at := absolute(p.argv), p.at
+// writeCommandCheck writes a check of the kind "command" that runs the same program as keepalived did.
+func (c *conversion) writeCommandCheck(t check, p program) {
+	argv, at := makeAbsolute(p.argv), p.at
 	if path.Base(p.argv[0]) == "pkill" && slices.Contains(p.argv, "-0") {
 		// Signal 0 needs root, and pgrep finds the same processes without it.
 		argv = append([]string{"/usr/bin/pgrep"}, slices.DeleteFunc(p.argv[1:], func(word string) bool { return word == "-0" })...)
 	}
-	note := "runs as the daemon's user (" + c.cite(at) + ")"
+	note := "runs as the daemon's user (" + c.formatPosition(at) + ")"
 	switch {
 	case t.iface != "":
-		note = "for track_interface (" + c.cite(at) + ")"
+		note = "for track_interface (" + c.formatPosition(at) + ")"
 	case holdsSecret(argv):
-		argv, note = []string{"/bin/false"}, "TODO: the command ("+c.cite(at)+") holds a secret: put it into a script"
+		argv, note = []string{"/bin/false"}, "TODO: the command ("+c.formatPosition(at)+") holds a secret: put it into a script"
 		if t.reverse {
-			argv = []string{"/bin/true"} // the check has to fail until it is replaced
+			argv = []string{"/bin/true"} // The check has to fail until the operator replaces the command.
 		}
 	default:
-		c.limits(4, p)
-		if p.unread {
-			note = "cannot be read here (" + c.cite(at) + "); runs as the daemon's user"
+		c.explainLimits(4, p)
+		if p.unreadable {
+			note = "cannot be read here (" + c.formatPosition(at) + "); runs as the daemon's user"
 		}
 	}
-	c.key(4, "command: "+flow(argv), "%s", note)
-	c.pace(t, "command")
+	c.writeKey(4, "command: "+formatFlowList(argv), "%s", note)
+	c.writeCheckTiming(t, "command")
 	if t.initFail {
-		c.key(4, "init_fail: true", "")
+		c.writeKey(4, "init_fail: true", "")
 	}
 }
 
-// pace writes interval, timeout, rise and fall unless they are the defaults of the kind.
-func (c *conversion) pace(t check, kind string) {
+// writeCheckTiming writes interval, timeout, rise and fall unless they are the defaults of the kind.
+func (c *conversion) writeCheckTiming(t check, kind string) {
 	defaults := config.CheckDefaults[kind]
 	rise, fall := min(t.rise, config.MaxRiseFall), min(t.fall, config.MaxRiseFall)
 	interval := min(max(t.interval, config.MinInterval), config.MaxInterval)
@@ -146,27 +150,27 @@ func (c *conversion) pace(t check, kind string) {
 	if slow := time.Duration(fall) * interval; t.weight == 0 && slow > config.MaxDetection {
 		interval = config.MaxDetection / time.Duration(fall)
 		note = fmt.Sprintf("was %s (%s); a failure has to count within %s",
-			config.FormatDuration(t.interval), c.cite(t.definition.at), config.FormatDuration(config.MaxDetection))
+			config.FormatDuration(t.interval), c.formatPosition(t.definition.at), config.FormatDuration(config.MaxDetection))
 	}
 	timeout := min(max(cmp.Or(t.timeout, t.interval), config.MinTimeout), config.MaxTimeout)
 	if interval != defaults.Interval {
-		c.key(4, "interval: "+config.FormatDuration(interval), "%s", note)
+		c.writeKey(4, "interval: "+config.FormatDuration(interval), "%s", note)
 	}
 	if timeout != cmp.Or(defaults.Timeout, min(interval, config.MaxTimeout)) {
-		c.key(4, "timeout: "+config.FormatDuration(timeout), "")
+		c.writeKey(4, "timeout: "+config.FormatDuration(timeout), "")
 	}
 	if rise != defaults.Rise {
-		c.key(4, fmt.Sprintf("rise: %d", rise), "")
+		c.writeKey(4, fmt.Sprintf("rise: %d", rise), "")
 	}
 	if fall != defaults.Fall {
-		c.key(4, fmt.Sprintf("fall: %d", fall), "")
+		c.writeKey(4, fmt.Sprintf("fall: %d", fall), "")
 	}
 }
 
 var notInNames = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
 
-// unique returns a valid name for a check that is not in names, and adds it there.
-func unique(name string, names map[string]bool) string {
+// reserveCheckName turns name into a valid check name that is not yet in names, adds it to names and returns it.
+func reserveCheckName(name string, names map[string]bool) string {
 	name = notInNames.ReplaceAllString(name, "-")
 	name = cmp.Or(name[:min(len(name), 28)], "check")
 	for base, i := name, 2; names[name]; i++ {

@@ -15,9 +15,9 @@ import (
 
 // Options select a part of a keepalived.conf.
 type Options struct {
-	// Host is the name for @host lines (keepalived -i) and the node's ID. "": this host's short name.
+	// Host is the name for @host lines (keepalived -i) and the node's ID. The default is this host's short name.
 	Host string
-	// Instance is the name of a vrrp_instance or vrrp_sync_group; "" if all of them move together.
+	// Instance is the name of a vrrp_instance or vrrp_sync_group. If it is empty, all of them become one cluster.
 	Instance string
 	// Address returns this host's address on an interface. It is nil when converting for another host.
 	Address func(iface string) netip.Addr
@@ -44,19 +44,19 @@ func Convert(path string, o Options) (*Result, error) {
 		}
 		host, _, _ = strings.Cut(name, ".")
 	}
-	file, source, err := read(path, host)
+	file, source, err := parseConfig(path, host)
 	if err != nil {
 		return nil, err
 	}
 	c := &conversion{Options: o, path: path, source: source, file: file, globals: &statement{}}
-	for _, s := range file.all("global_defs") {
-		s.section = true
+	for _, s := range file.readAll("global_defs") {
+		s.isSection = true
 		c.globals.inner = append(c.globals.inner, s.inner...)
 	}
-	if err := c.choose(o.Instance); err != nil {
+	if err := c.chooseUnits(o.Instance); err != nil {
 		return nil, err
 	}
-	c.write()
+	c.writeConfig()
 	if c.err != nil {
 		return nil, c.err
 	}
@@ -68,37 +68,43 @@ type conversion struct {
 	Options
 	unit
 	writer
-	path    string
-	source  *source
-	file    *statement
-	globals *statement // all global_defs together
-	merged  []unit     // of which the unit consists
-	crossed bool       // they have different priorities, so the balancers share the addresses
-	left    []unit     // which are not converted
-	missing []string   // the result's
-	err     error      // the first one
+	path             string
+	source           *source
+	file             *statement
+	globals          *statement // all global_defs together
+	mergedUnits      []unit     // the units that were merged into the embedded unit
+	prioritiesDiffer bool       // the merged units have different priorities, so the balancers share the addresses
+	skippedUnits     []unit     // the units that Options.Instance leaves out
+	missing          []string   // becomes Result.Missing
+	err              error      // the first error
 
-	nodes       []netip.Addr // this node's address and those of its peers
-	moved       []netip.Addr // by a program
-	replaced    []position   // the programs that the provider replaces
-	onInterface bool         // the provider is layer2
+	memberIPs        []netip.Addr // this node's address first, then the addresses of its peers
+	movedIPs         []netip.Addr // the addresses that a program moves
+	replacedPrograms []position   // the programs that the provider replaces
+	usesLayer2       bool
 }
 
-func (c *conversion) write() {
-	c.say(0, "Converted from %s. Do what TODO says, then run: buoy check", filepath.Base(c.path))
-	c.otherHosts()
-	for _, group := range [][]func(){
-		{c.cluster, c.node, c.peers}, {c.priorities, c.timing}, {c.provider}, {c.healthChecks}, {c.hooks}, {c.alerts}, {c.otherStatements},
-	} {
-		c.gap()
-		for _, section := range group {
-			section()
-		}
+// writeConfig writes all sections of buoy.yaml, with a blank line between groups of related keys.
+func (c *conversion) writeConfig() {
+	c.writeComment(0, "Converted from %s. Do what TODO says, then run: buoy check", filepath.Base(c.path))
+	c.explainOtherHosts()
+	c.writeBlankLine()
+	c.writeCluster()
+	c.writeNode()
+	c.writePeers()
+
+	c.writeBlankLine()
+	c.writePriorityAndPreemption()
+	c.explainTiming()
+
+	for _, write := range []func(){c.writeIPsAndProvider, c.writeChecks, c.writeHooks, c.writeAlerts, c.explainUnreadStatements} {
+		c.writeBlankLine()
+		write()
 	}
 }
 
-// cite returns a place as file:line.
-func (c *conversion) cite(at position) string {
+// formatPosition formats a position as file:line, with the file relative to the folder of keepalived.conf.
+func (c *conversion) formatPosition(at position) string {
 	name, err := filepath.Rel(filepath.Dir(c.path), at.file)
 	if err != nil {
 		name = at.file
@@ -111,8 +117,8 @@ var (
 	notInIDs      = regexp.MustCompile(`[^A-Za-z0-9-]+`)
 )
 
-// cluster writes a valid cluster name made from one such as VI_1.
-func (c *conversion) cluster() {
+// writeCluster writes the cluster's name, which it derives from the name of the unit, such as VI_1.
+func (c *conversion) writeCluster() {
 	name := notInClusters.ReplaceAllString(strings.ToLower(c.name()), "-")
 	name = cmp.Or(strings.Trim(name[:min(len(name), 32)], "-"), "web")
 	sources := []string{c.name()}
@@ -121,46 +127,47 @@ func (c *conversion) cluster() {
 			sources = append(sources, i.arg(1))
 		}
 	}
-	if len(c.merged) > 1 {
-		c.say(0, "%s are independent in keepalived, and one cluster here. To separate them: --instance NAME", list(c.merged, unit.name))
+	if len(c.mergedUnits) > 1 {
+		c.writeComment(0, "%s are independent in keepalived, and one cluster here. To separate them: --instance NAME", joinUnits(c.mergedUnits, unit.name))
 	}
-	c.key(0, "cluster: "+scalar(name), "%s (%s); the same on all members", strings.Join(sources, ", "), c.cite(c.head().at))
+	c.writeKey(0, "cluster: "+formatScalar(name), "%s (%s); the same on all members", strings.Join(sources, ", "), c.formatPosition(c.firstSection().at))
 }
 
-func (c *conversion) node() {
-	c.key(0, "node:", "")
+func (c *conversion) writeNode() {
+	c.writeKey(0, "node:", "")
 	if c.Host != "" {
 		id := notInIDs.ReplaceAllString(c.Host, "-")
-		c.key(2, "id: "+scalar(id[:min(len(id), 48)]), "")
+		c.writeKey(2, "id: "+formatScalar(id[:min(len(id), 48)]), "")
 	}
-	iface := c.iface(c.members[0])
-	address := c.ip(c.last("unicast_src_ip", "mcast_src_ip"))
+	iface := c.readInterface(c.members[0])
+	address := c.readIP(c.readLast("unicast_src_ip", "mcast_src_ip"))
 	if !address.IsValid() && c.Address != nil {
 		address = c.Address(iface)
 	}
 	switch {
 	case !address.IsValid():
-		c.key(2, "listen: 127.0.0.1", "TODO: this node's own address on %s (%s)",
-			cmp.Or(iface, "the private network"), c.cite(c.members[0].at))
+		c.writeKey(2, "listen: 127.0.0.1", "TODO: this node's own address on %s (%s)",
+			cmp.Or(iface, "the private network"), c.formatPosition(c.members[0].at))
 	case !config.IsPrivate(address):
-		c.key(2, "listen: "+ip(address, true), "TODO: an address on a private network is better")
-		c.key(2, "allow_public_listen: true", "")
+		c.writeKey(2, "listen: "+formatIP(address, true), "TODO: an address on a private network is better")
+		c.writeKey(2, "allow_public_listen: true", "")
 	default:
-		c.key(2, "listen: "+ip(address, true), "")
+		c.writeKey(2, "listen: "+formatIP(address, true), "")
 	}
-	c.nodes = append(c.nodes, address)
-	if n := c.last("authentication"); n != nil {
-		c.say(0, "authentication (%s): members share /etc/buoy/secret instead; `buoy keygen` makes it", c.cite(n.at))
+	c.memberIPs = append(c.memberIPs, address)
+	if n := c.readLast("authentication"); n != nil {
+		c.writeComment(0, "authentication (%s): members share /etc/buoy/secret instead; `buoy keygen` makes it", c.formatPosition(n.at))
 	}
 }
 
-// peers writes the other members. Most keepalived pairs have one member too few for buoy.
-func (c *conversion) peers() {
+// writePeers writes the other members. Most keepalived pairs have one member too few for buoy.
+func (c *conversion) writePeers() {
 	var peers []string
-	for _, n := range lines(c.all("unicast_peer")) {
-		for _, a := range c.ips(n) {
-			if !slices.Contains(c.nodes, a) {
-				c.nodes, peers = append(c.nodes, a), append(peers, ip(a, true))
+	for _, n := range listInnerLines(c.readAll("unicast_peer")) {
+		for _, a := range c.readIPs(n) {
+			if !slices.Contains(c.memberIPs, a) {
+				c.memberIPs = append(c.memberIPs, a)
+				peers = append(peers, formatIP(a, true))
 			}
 		}
 	}
@@ -170,88 +177,90 @@ func (c *conversion) peers() {
 		todo = "TODO: the other members (buoy has no multicast): two more, one may be a witness"
 	case len(peers) == 1:
 		todo = "TODO: add a third member, such as a witness: two do not survive the loss of one"
-	case !c.nodes[0].IsValid():
+	case !c.memberIPs[0].IsValid():
 		todo = "TODO: this node's own address does not belong here"
 	}
-	c.key(0, "peers: ["+strings.Join(peers, ", ")+"]", "%s", todo)
+	c.writeKey(0, "peers: ["+strings.Join(peers, ", ")+"]", "%s", todo)
 	for _, member := range c.members[1:] {
-		for _, n := range lines(member.all("unicast_peer")) {
-			for _, a := range c.ips(n) {
-				if !slices.Contains(c.nodes, a) && a != c.ip(member.last("unicast_src_ip")) {
-					c.say(0, "%s (%s) is left out: members use one network. Add it if it is another machine", a, c.cite(n.at))
+		for _, n := range listInnerLines(member.readAll("unicast_peer")) {
+			for _, a := range c.readIPs(n) {
+				if !slices.Contains(c.memberIPs, a) && a != c.readIP(member.readLast("unicast_src_ip")) {
+					c.writeComment(0, "%s (%s) is left out: members use one network. Add it if it is another machine", a, c.formatPosition(n.at))
 				}
 			}
 		}
 	}
 }
 
-// priority returns the priority that keepalived uses.
-func (c *conversion) priority(u unit) int {
-	given := u.last("priority")
-	if given == nil && u.last("state").arg(1) == "MASTER" {
+// readPriority returns the priority that keepalived uses.
+func (c *conversion) readPriority(u unit) int {
+	given := u.readLast("priority")
+	if given == nil && u.readLast("state").arg(1) == "MASTER" {
 		return 255
 	}
-	return c.number(given, 100, 1, 255)
+	return c.readInt(given, 100, 1, 255)
 }
 
-func (c *conversion) priorities() {
-	priority, state := c.priority(c.unit), c.last("state")
-	if c.crossed {
-		for _, u := range c.merged {
-			priority = max(priority, c.priority(u))
+func (c *conversion) writePriorityAndPreemption() {
+	priority, state := c.readPriority(c.unit), c.readLast("state")
+	if c.prioritiesDiffer {
+		for _, u := range c.mergedUnits {
+			priority = max(priority, c.readPriority(u))
 		}
 	}
 	ignores := "" // why keepalived ignores the settings that follow
 	switch {
-	case state.arg(1) == "MASTER" && c.last("priority") == nil:
-		c.say(0, "state MASTER without a priority (%s) means the owner, which always takes over", c.cite(state.at))
+	case state.arg(1) == "MASTER" && c.readLast("priority") == nil:
+		c.writeComment(0, "state MASTER without a priority (%s) means the owner, which always takes over", c.formatPosition(state.at))
 		ignores = "state MASTER"
 	case state.arg(1) == "MASTER":
-		c.say(0, "state MASTER (%s) does not matter, in keepalived or here: the highest priority does", c.cite(state.at))
+		c.writeComment(0, "state MASTER (%s) does not matter, in keepalived or here: the highest priority does", c.formatPosition(state.at))
 		ignores = "state MASTER"
 	case priority == 255:
 		ignores = "priority 255"
 	}
 	if priority != 100 {
-		c.key(0, "priority: "+strconv.Itoa(priority), "")
+		c.writeKey(0, "priority: "+strconv.Itoa(priority), "")
 	}
-	// effective writes what n means, unless it has no effect in keepalived.
-	effective := func(n *statement, entry, comment string) {
+	// writeIfEffective writes the entry that n becomes. If keepalived ignores n, the entry is only suggested in a comment.
+	writeIfEffective := func(n *statement, entry, comment string) {
 		if ignores == "" {
-			c.key(0, entry, "%s (%s)", comment, c.cite(n.at))
+			c.writeKey(0, entry, "%s (%s)", comment, c.formatPosition(n.at))
 		} else {
-			c.say(0, "%s (%s) has no effect in keepalived, because of %s. If you want it here: %s", n.words[0], c.cite(n.at), ignores, entry)
+			c.writeComment(0, "%s (%s) has no effect in keepalived, because of %s. If you want it here: %s", n.words[0], c.formatPosition(n.at), ignores, entry)
 		}
 	}
-	if !c.preempts() {
-		effective(c.last("nopreempt"), "preempt: false", "still takes over from a holder whose weighted check fails")
+	if !c.allowsPreemption() {
+		writeIfEffective(c.readLast("nopreempt"), "preempt: false", "still takes over from a holder whose weighted check fails")
 		ignores = cmp.Or(ignores, "nopreempt")
 	}
-	c.otherPriorities()
-	n := c.last("preempt_delay")
-	if delay := c.seconds(n, 0, 1000); delay > 0 {
-		effective(n, "preempt_delay: "+config.FormatDuration(delay), "does not delay the takeover from a holder that has failed")
+	c.explainIgnoredPriorities()
+	n := c.readLast("preempt_delay")
+	if delay := c.readSeconds(n, 0, 1000); delay > 0 {
+		writeIfEffective(n, "preempt_delay: "+config.FormatDuration(delay), "does not delay the takeover from a holder that has failed")
 	}
 }
 
-// otherPriorities says which settings do not count because the instances of a group move together.
-func (c *conversion) otherPriorities() {
+// explainIgnoredPriorities writes a comment for each priority or preemption setting that is lost because all instances
+// move together, by the settings of the first instance.
+func (c *conversion) explainIgnoredPriorities() {
 	defaults := map[string]string{"priority": "100", "preempt_delay": "0"}
 	for _, member := range c.members[1:] {
 		for _, keyword := range []string{"priority", "nopreempt", "preempt_delay"} {
-			first, n := c.members[0].last(keyword), member.last(keyword)
+			first, n := c.members[0].readLast(keyword), member.readLast(keyword)
 			same := n.arg(1) == first.arg(1) && first != nil || first == nil && n.arg(1) == defaults[keyword] && n.arg(1) != ""
-			if n != nil && !same && !c.crossed {
-				c.say(0, "%s of %s (%s) does not count: all instances move together, by the settings of %s",
-					keyword, member.arg(1), c.cite(n.at), c.members[0].arg(1))
+			if n != nil && !same && !c.prioritiesDiffer {
+				c.writeComment(0, "%s of %s (%s) does not count: all instances move together, by the settings of %s",
+					keyword, member.arg(1), c.formatPosition(n.at), c.members[0].arg(1))
 			}
 		}
 	}
 }
 
-func (c *conversion) timing() {
-	if n := c.last("advert_int"); n != nil {
-		c.say(0, "advert_int %s (%s): buoy has timing instead. With lan, the default, it replaces a silent holder after 0.3 s",
-			n.arg(1), c.cite(n.at))
+// explainTiming writes a comment on advert_int, which has no direct counterpart in buoy.
+func (c *conversion) explainTiming() {
+	if n := c.readLast("advert_int"); n != nil {
+		c.writeComment(0, "advert_int %s (%s): buoy has timing instead. With lan, the default, it replaces a silent holder after 0.3 s",
+			n.arg(1), c.formatPosition(n.at))
 	}
 }

@@ -2,12 +2,12 @@ package keepalived
 
 import "regexp"
 
-// limits are what the programs of keepalived may do, and those of buoy may not: they run as its user, within the limits
-// of its unit (examples/buoy.service). A check that does this fails on every node.
-var limits = []struct {
-	does   *regexp.Regexp
-	advice string
-	layer2 bool // allowed in the unit of a node with the provider layer2
+// sandboxLimits lists what a program may do under keepalived but not under buoy, which runs programs as its own user and
+// within the limits of its systemd unit (examples/buoy.service). A check that does any of this fails on every node.
+var sandboxLimits = []struct {
+	pattern           *regexp.Regexp
+	advice            string
+	allowedWithLayer2 bool // The unit of a node with the provider layer2 lifts this limit.
 }{
 	{
 		regexp.MustCompile(`\b(stop|restart|disable|mask|p?kill|killall|pidof|pgrep|grep|ps|is-active|status)\b[^\n;|&]*\bkeepalived(\.service)?($|[^/\w.-])|` +
@@ -26,14 +26,14 @@ var limits = []struct {
 	{regexp.MustCompile(`\bip (-\S+ )*(a|addr|address|r|ro|route|ru|rule|l|link|n|neigh)\b`), "ip in it (%s) needs RestrictAddressFamilies=AF_NETLINK in buoy's unit", true},
 }
 
-// limits writes what in a program cannot work.
-func (c *conversion) limits(indent int, p program) {
-	if p.closed {
-		c.say(indent, "TODO: chmod a+rx %s (%s), because the daemon's user cannot run it", p.name, c.cite(p.at))
+// explainLimits writes a TODO for each thing that the program does and that cannot work under buoy.
+func (c *conversion) explainLimits(indent int, p program) {
+	if p.ownerOnly {
+		c.writeComment(indent, "TODO: chmod a+rx %s (%s), because the daemon's user cannot run it", p.name, c.formatPosition(p.at))
 	}
-	for _, limit := range limits {
-		if limit.does.MatchString(p.text) && (!limit.layer2 || !c.onInterface) {
-			c.say(indent, "TODO: "+limit.advice, c.cite(p.at))
+	for _, limit := range sandboxLimits {
+		if limit.pattern.MatchString(p.text) && (!limit.allowedWithLayer2 || !c.usesLayer2) {
+			c.writeComment(indent, "TODO: "+limit.advice, c.formatPosition(p.at))
 		}
 	}
 }

@@ -235,7 +235,7 @@ track_script { chk }
 
 // Some text in programs only looks like an address.
 func TestPublicIPs(t *testing.T) {
-	got := publicIPs("DropletKit::Client.new ${id::8} a[::2] 10.0.0.1 fd00::1 203.0.113.10 2001:db8::5")
+	got := findPublicIPs("DropletKit::Client.new ${id::8} a[::2] 10.0.0.1 fd00::1 203.0.113.10 2001:db8::5")
 	if want := "[203.0.113.10 2001:db8::5]"; fmt.Sprint(got) != want {
 		t.Errorf("%v, want %s", got, want)
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// hookKeys are buoy's keys for the statements that run a program.
+// hookKeys maps keepalived's keywords that run a program to the keys of buoy's hooks.
 var hookKeys = []struct{ keyword, key string }{
 	{"notify_master", "on_master"},
 	{"notify_backup", "on_backup"},
@@ -18,79 +18,82 @@ var hookKeys = []struct{ keyword, key string }{
 	{"notify", "notify"},
 }
 
-// hooks writes the hooks, except for the programs that the provider replaces.
-func (c *conversion) hooks() {
-	head := false
+// writeHooks writes the hooks, except for the programs that the provider replaces.
+func (c *conversion) writeHooks() {
+	wroteHeading := false
 	for _, h := range hookKeys {
 		written := "" // the text of the statement that became this hook
-		for _, s := range c.sections() {
-			for i, n := range s.all(h.keyword) {
-				if slices.Contains(c.replaced, n.at) {
-					c.askAboutHAProxy(0, inspect(n), h.keyword)
+		for _, s := range c.listSections() {
+			for i, n := range s.readAll(h.keyword) {
+				if slices.Contains(c.replacedPrograms, n.at) {
+					c.warnAboutHAProxy(0, inspectProgram(n), h.keyword)
 					continue
 				}
 				if n.text == written {
 					continue
 				}
-				if !head {
-					c.key(0, "hooks:", "programs run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md")
-					head = true
+				if !wroteHeading {
+					c.writeKey(0, "hooks:", "programs run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md")
+					wroteHeading = true
 				}
 				switch {
 				case i > 0:
-					c.say(2, "%s (%s): keepalived ignores it, because there is another one before it", h.keyword, c.cite(n.at))
+					c.writeComment(2, "%s (%s): keepalived ignores it, because there is another one before it", h.keyword, c.formatPosition(n.at))
 				case written != "":
-					c.say(2, "TODO: %s has to run this, too: %s (%s)", h.key, h.keyword, c.cite(n.at))
-					c.askAboutHAProxy(2, inspect(n), h.keyword)
-				case c.hookProgram(h.key, n):
-					written = n.text
+					c.writeComment(2, "TODO: %s has to run this, too: %s (%s)", h.key, h.keyword, c.formatPosition(n.at))
+					c.warnAboutHAProxy(2, inspectProgram(n), h.keyword)
+				default:
+					if c.writeHook(h.key, n) {
+						written = n.text
+					}
 				}
 			}
 		}
 	}
 }
 
-// hookProgram writes one hook, or why it is not needed. It reports whether it has written one.
-func (c *conversion) hookProgram(key string, n *statement) bool {
-	p, keyword, where := inspect(n), n.words[0], c.cite(n.at)
-	c.askAboutHAProxy(2, p, keyword)
+// writeHook writes the hook for the statement n and returns true, or writes a comment on why n becomes no hook and
+// returns false.
+func (c *conversion) writeHook(key string, n *statement) bool {
+	p, keyword, where := inspectProgram(n), n.words[0], c.formatPosition(n.at)
+	c.warnAboutHAProxy(2, p, keyword)
 	switch {
 	case p.argv == nil:
-		c.say(2, "%s (%s) names no program", keyword, where)
-	case c.replaced != nil && p.api() != "":
-		c.say(2, "%s (%s) uses the API of the cloud, which is now the provider's task", keyword, where)
-	case switches.MatchString(strings.Join(p.argv, " ")):
-		c.say(2, "%s (%s) starts or stops HAProxy, which has to run on all balancers here", keyword, where)
+		c.writeComment(2, "%s (%s) names no program", keyword, where)
+	case c.replacedPrograms != nil && p.detectAPI() != "":
+		c.writeComment(2, "%s (%s) uses the API of the cloud, which is now the provider's task", keyword, where)
+	case haproxyStartStopPattern.MatchString(strings.Join(p.argv, " ")):
+		c.writeComment(2, "%s (%s) starts or stops HAProxy, which has to run on all balancers here", keyword, where)
 	case holdsSecret(p.argv):
-		c.say(2, "TODO: %s: the command (%s) holds a secret: put it into a script", key, where)
+		c.writeComment(2, "TODO: %s: the command (%s) holds a secret: put it into a script", key, where)
 	default:
-		c.limits(2, p)
-		c.sayFlaw(2, p, false)
+		c.explainLimits(2, p)
+		c.explainFlaw(2, p, false)
 		comment := ""
 		if key == "notify" {
 			comment = "its first arguments are INSTANCE and the name of the cluster (" + where + ")"
 		}
-		c.key(2, key+": "+flow(absolute(p.argv)), "%s", comment)
+		c.writeKey(2, key+": "+formatFlowList(makeAbsolute(p.argv)), "%s", comment)
 		return true
 	}
 	return false
 }
 
-// askAboutHAProxy writes a TODO for a hook that names HAProxy. There are too many ways to start and stop it to know them
-// all, and a standby whose HAProxy does not run never gets the address.
-func (c *conversion) askAboutHAProxy(indent int, p program, keyword string) {
-	switch where := c.cite(p.at); {
-	case switches.MatchString(strings.Join(p.argv, " ")):
-		c.say(indent, "TODO: in place of %s (%s), on each balancer: systemctl enable --now haproxy", keyword, where)
-	case switches.MatchString(p.text):
-		c.say(indent, "TODO: %s (%s) seems to start or stop HAProxy, which has to run on all balancers here", keyword, where)
+// warnAboutHAProxy writes a TODO for a hook that mentions HAProxy. A standby whose HAProxy does not run never gets the
+// address, and there are too many ways to start and stop HAProxy to recognize them all.
+func (c *conversion) warnAboutHAProxy(indent int, p program, keyword string) {
+	switch where := c.formatPosition(p.at); {
+	case haproxyStartStopPattern.MatchString(strings.Join(p.argv, " ")):
+		c.writeComment(indent, "TODO: in place of %s (%s), on each balancer: systemctl enable --now haproxy", keyword, where)
+	case haproxyStartStopPattern.MatchString(p.text):
+		c.writeComment(indent, "TODO: %s (%s) seems to start or stop HAProxy, which has to run on all balancers here", keyword, where)
 	case strings.Contains(strings.ToLower(p.text), "haproxy"):
-		c.say(indent, "TODO: %s (%s) names HAProxy: it must not start or stop it, because HAProxy has to run on all balancers here", keyword, where)
+		c.writeComment(indent, "TODO: %s (%s) names HAProxy: it must not start or stop it, because HAProxy has to run on all balancers here", keyword, where)
 	}
 }
 
-// switches matches commands that start or stop HAProxy, as in setups where it runs only on the master.
-var switches = regexp.MustCompile(`haproxy\S* (start|stop)\b|\b(start|stop) \S*haproxy`)
+// haproxyStartStopPattern matches commands that start or stop HAProxy, as in setups where it runs only on the master.
+var haproxyStartStopPattern = regexp.MustCompile(`haproxy\S* (start|stop)\b|\b(start|stop) \S*haproxy`)
 
 // mailbox and mailServer match what needs no escaping in a URL.
 var (
@@ -98,35 +101,36 @@ var (
 	mailServer = regexp.MustCompile(`^([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\]):[0-9]{1,5}$`)
 )
 
-// alerts writes the destination of mail, if keepalived sends any. Its mail server needs neither password nor TLS.
-func (c *conversion) alerts() {
-	emails, sender, smtp := c.globals.all("notification_email"), c.globals.last("notification_email_from"), c.globals.last("smtp_server")
-	mailed := c.globals.last("smtp_alert", "smtp_alert_vrrp").isOn()
-	for _, s := range c.sections() {
-		mailed = s.last("smtp_alert").isOn() || mailed
+// writeAlerts writes an smtp URL as the destination of alerts, if keepalived sends mail. keepalived's mail server needs
+// neither a password nor TLS.
+func (c *conversion) writeAlerts() {
+	emails, sender, smtp := c.globals.readAll("notification_email"), c.globals.readLast("notification_email_from"), c.globals.readLast("smtp_server")
+	mailed := c.globals.readLast("smtp_alert", "smtp_alert_vrrp").isOn()
+	for _, s := range c.listSections() {
+		mailed = s.readLast("smtp_alert").isOn() || mailed
 	}
 	var to []string
-	for _, line := range lines(emails) {
+	for _, line := range listInnerLines(emails) {
 		to = append(to, line.words...)
 	}
 	if len(to) == 0 {
 		return
 	}
-	where := c.cite(last(emails).at)
+	where := c.formatPosition(lastStatement(emails).at)
 	if !mailed {
-		c.say(0, "no alerts: without smtp_alert, keepalived sends nothing to notification_email (%s)", where)
+		c.writeComment(0, "no alerts: without smtp_alert, keepalived sends nothing to notification_email (%s)", where)
 		return
 	}
 	server := net.JoinHostPort(cmp.Or(smtp.arg(1), "127.0.0.1"), cmp.Or(smtp.arg(2), "25"))
 	from := cmp.Or(sender.arg(1), to[0])
-	odd := func(address string) bool {
+	isUnusual := func(address string) bool {
 		_, err := mail.ParseAddress(address)
 		return err != nil || !mailbox.MatchString(address)
 	}
-	if !mailServer.MatchString(server) || odd(from) || slices.ContainsFunc(to, odd) {
-		c.say(0, "TODO: alerts: for the addresses of notification_email (%s), see /usr/share/doc/buoy/docs/hooks.md", where)
+	if !mailServer.MatchString(server) || isUnusual(from) || slices.ContainsFunc(to, isUnusual) {
+		c.writeComment(0, "TODO: alerts: for the addresses of notification_email (%s), see /usr/share/doc/buoy/docs/hooks.md", where)
 		return
 	}
-	c.key(0, "alerts:", "")
-	c.key(2, `- "smtp://`+server+"/?from="+from+"&to="+strings.Join(to, ",")+`&starttls=no"`, "")
+	c.writeKey(0, "alerts:", "")
+	c.writeKey(2, `- "smtp://`+server+"/?from="+from+"&to="+strings.Join(to, ",")+`&starttls=no"`, "")
 }

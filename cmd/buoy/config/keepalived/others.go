@@ -8,8 +8,8 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 )
 
-// unneeded are the settings that buoy does not need, by name: a similar name is a mistake, and what it was meant to do
-// is lost.
+// unneeded lists the settings that buoy does not need. It has exact names and no patterns, so that a misspelled setting
+// is reported instead of dropped.
 var unneeded = strings.Fields(`
 	accept bfd_cpu_affinity bfd_instance bfd_no_swap bfd_priority bfd_process_name bfd_rlimit_rttime bfd_rt_priority
 	check_unicast_src checker_cpu_affinity checker_log_all_failures checker_no_swap checker_priority checker_process_name
@@ -75,63 +75,67 @@ var unsupported = map[string]string{
 	"fork_delay":                 "rise has the same purpose",
 }
 
-// inInstances are settings that buoy has, too. One that no function has read is at the wrong place.
-var inInstances = strings.Fields(`track_script track_process track_interface virtual_ipaddress virtual_ipaddress_excluded
+// instanceKeywords lists the settings of a vrrp_instance that buoy has too. If such a statement is still unread at the
+// end, it stands outside of an instance.
+var instanceKeywords = strings.Fields(`track_script track_process track_interface virtual_ipaddress virtual_ipaddress_excluded
 	unicast_peer authentication interface state priority nopreempt preempt_delay advert_int
 	notify notify_master notify_backup notify_fault notify_stop`)
 
-// otherStatements lists the statements on which no setting of buoy depends.
-func (c *conversion) otherStatements() {
+// explainUnreadStatements writes comments for the statements on which no setting of buoy depends, for the skipped units
+// and for the includes that matched no file.
+func (c *conversion) explainUnreadStatements() {
 	var dropped []string
-	for _, n := range c.file.unread() {
+	for _, n := range c.file.findUnread() {
 		keyword := n.words[0]
 		if advice, ok := unsupported[keyword]; ok {
-			c.missingSetting(n, "has no counterpart: "+advice)
-		} else if slices.Contains(inInstances, keyword) {
-			c.missingSetting(n, "is outside of its vrrp_instance, so keepalived ignores it. TODO: write it there, and convert again")
+			c.reportMissingSetting(n, "has no counterpart: "+advice)
+		} else if slices.Contains(instanceKeywords, keyword) {
+			c.reportMissingSetting(n, "is outside of its vrrp_instance, so keepalived ignores it. TODO: write it there, and convert again")
 		} else if slices.Contains(unneeded, keyword) {
-			dropped = append(dropped, keyword+" ("+c.cite(n.at)+")")
+			dropped = append(dropped, keyword+" ("+c.formatPosition(n.at)+")")
 		} else {
-			c.missingSetting(n, "is unknown. TODO: a typo?")
+			c.reportMissingSetting(n, "is unknown. TODO: a typo?")
 		}
 	}
-	for _, u := range c.left {
-		c.say(0, "%s (%s) is another cluster: a second daemon, with its own port, data_dir, socket and http", u.name(), c.cite(u.head().at))
+	for _, u := range c.skippedUnits {
+		c.writeComment(0, "%s (%s) is another cluster: a second daemon, with its own port, data_dir, socket and http", u.name(), c.formatPosition(u.firstSection().at))
 	}
-	for _, at := range c.source.missing {
-		c.say(0, "TODO: include (%s): no such file here; if there should be one, convert where it is", c.cite(at))
-		c.missing = append(c.missing, c.cite(at)+": include: no such file here")
+	for _, at := range c.source.missingIncludes {
+		c.writeComment(0, "TODO: include (%s): no such file here; if there should be one, convert where it is", c.formatPosition(at))
+		c.missing = append(c.missing, c.formatPosition(at)+": include: no such file here")
 	}
 	if len(dropped) > 0 {
-		c.gap()
-		c.list("Not needed here:", dropped)
+		c.writeBlankLine()
+		c.writeCommentList("Not needed here:", dropped)
 	}
 }
 
-// otherHosts says which lines are left out because they are for other hosts.
-func (c *conversion) otherHosts() {
+// explainOtherHosts writes a comment if lines are left out because they are for other hosts.
+func (c *conversion) explainOtherHosts() {
 	names := c.source.hosts
 	own := names[c.source.host]
 	delete(names, c.source.host)
 	others := "@" + strings.Join(slices.Sorted(maps.Keys(names)), ", @")
+	if len(names) == 0 {
+		return
+	}
 	switch {
-	case len(names) == 0:
-	case own, len(names) == 1: // or this is the other one of two
-		c.say(0, "For @%s. The lines for %s are left out: --host NAME converts them", c.source.host, others)
+	case own, len(names) == 1: // With a single name, this host is presumably the other member of a pair.
+		c.writeComment(0, "For @%s. The lines for %s are left out: --host NAME converts them", c.source.host, others)
 	default:
-		c.say(0, "TODO: choose the host: --host NAME. There are lines for %s, and none for this one, %s", others, c.source.host)
+		c.writeComment(0, "TODO: choose the host: --host NAME. There are lines for %s, and none for this one, %s", others, c.source.host)
 	}
 }
 
-// missingSetting reports a statement that does not become a setting of buoy, in a comment and in the summary. It shows
-// only the beginning of the statement, which is never a secret.
-func (c *conversion) missingSetting(n *statement, why string) {
+// reportMissingSetting reports a statement that does not become a setting of buoy, in a comment and in the summary. It
+// shows only the beginning of the statement, which is never a secret.
+func (c *conversion) reportMissingSetting(n *statement, why string) {
 	what := n.words[0]
 	if n.block && len(n.words) > 1 {
 		what = strings.Join(n.words, " ")
 	}
-	c.say(0, "%s (%s) %s", what, c.cite(n.at), why)
+	c.writeComment(0, "%s (%s) %s", what, c.formatPosition(n.at), why)
 	short, _, _ := strings.Cut(why, ".")
 	short, _, _ = strings.Cut(short, ": ")
-	c.missing = append(c.missing, config.Printable(c.cite(n.at)+": "+what+" "+short))
+	c.missing = append(c.missing, config.Printable(c.formatPosition(n.at)+": "+what+" "+short))
 }

@@ -13,60 +13,64 @@ import (
 
 // program is what a statement runs.
 type program struct {
-	at     position
-	name   string       // the script or program that matters: that of bash -x /a/script is /a/script
-	flaw   command.Flaw // why keepalived has not run it as it was meant
-	argv   []string     // nil: nothing. Without the flaw
-	text   string       // the command and, if they can be read here, its scripts without their comments
-	unread bool         // its script cannot be read here
-	closed bool         // its script is only for its owner
-	binary bool         // nothing is known but the command
+	at         position
+	name       string       // the script or program that does the work: /a/script in bash -x /a/script
+	flaw       command.Flaw // why keepalived could not run the program as intended
+	argv       []string     // the command with its flaw repaired; nil if the statement runs nothing
+	text       string       // the command and, if they can be read here, its scripts without their comments
+	unreadable bool         // its script cannot be read here
+	ownerOnly  bool         // the script's mode keeps other users from running it
+	binary     bool         // no script text was found, so only the command is known
 }
 
-func inspect(n *statement) program {
-	argv, loose := n.command()
-	return newProgram(n.at, argv, loose)
+// inspectProgram returns the program that the statement n runs.
+func inspectProgram(n *statement) program {
+	argv, unquotedArgs := n.parseCommand()
+	return newProgram(n.at, argv, unquotedArgs)
 }
 
 // unquoted is a flaw that only keepalived.conf can have.
 const unquoted command.Flaw = "has arguments without quotation marks"
 
-func newProgram(at position, argv, loose []string) program {
+// newProgram repairs the command argv, and reads the scripts that it names. unquotedArgs are the arguments that stand
+// outside of the quotation marks in keepalived.conf.
+func newProgram(at position, argv, unquotedArgs []string) program {
 	if len(argv) == 0 {
 		return program{at: at}
 	}
-	p := program{at: at, name: mainProgram(argv), binary: true}
+	p := program{at: at, name: findMainProgram(argv), binary: true}
 	p.flaw, p.argv = command.Repair(argv)
 	if isShell(p.argv) {
-		p.argv[2] = signal0.ReplaceAllString(p.argv[2], "pidof $2")
+		p.argv[2] = killallSignal0Pattern.ReplaceAllString(p.argv[2], "pidof $2")
 	}
-	p.text = commandLine(p.argv)
+	p.text = formatCommandLine(p.argv)
 	switch {
 	case strings.HasPrefix(argv[0], "<"):
-		p.flaw = "" // keepalived runs only these commands with a shell
-	case p.flaw == "" && loose != nil:
+		p.flaw = "" // A command that begins with "<" is the only kind that keepalived runs with a shell.
+	case p.flaw == "" && unquotedArgs != nil:
 		p.flaw = unquoted
 	}
 	if info, err := os.Stat(p.name); err == nil && info.Mode().IsRegular() {
-		p.closed = info.Mode()&0o004 == 0 || p.flaw == "" && info.Mode()&0o001 == 0 && p.name == argv[0]
+		p.ownerOnly = info.Mode()&0o004 == 0 || p.flaw == "" && info.Mode()&0o001 == 0 && p.name == argv[0]
 	}
 	for i, word := range strings.Fields(p.text) {
 		if path := strings.Trim(word, `'";`); strings.HasPrefix(path, "/") {
 			own := i == 0 || path == p.name
-			text, err := scriptText(path, own)
+			text, err := readScript(path, own)
 			p.text += "\n" + text
 			p.binary = p.binary && text == ""
-			p.unread = p.unread || err != nil && own && !packaged.MatchString(path)
+			p.unreadable = p.unreadable || err != nil && own && !packagedPathPattern.MatchString(path)
 		}
 	}
 	return p
 }
 
-// signal0 matches a look for a process that needs root.
-var signal0 = regexp.MustCompile(`(\S*/)?killall -0 (\w)`)
+// killallSignal0Pattern matches `killall -0`, which needs root to find another user's process.
+var killallSignal0Pattern = regexp.MustCompile(`(\S*/)?killall -0 (\w)`)
 
-// commandLine returns argv as text, with quotation marks around sentences, but not around the commands for a shell.
-func commandLine(argv []string) string {
+// formatCommandLine joins argv into one line. It quotes arguments that contain spaces, except the command that follows a
+// shell's -c.
+func formatCommandLine(argv []string) string {
 	words := slices.Clone(argv)
 	for i, word := range words {
 		if strings.Contains(word, " ") && (i == 0 || !strings.HasSuffix(argv[i-1], "c")) {
@@ -76,15 +80,15 @@ func commandLine(argv []string) string {
 	return strings.Join(words, " ")
 }
 
-// packaged matches programs of the system's packages, which need not be installed here.
-var packaged = regexp.MustCompile(`^/(usr/)?s?bin/`)
+// packagedPathPattern matches programs of the system's packages, which need not be installed here.
+var packagedPathPattern = regexp.MustCompile(`^/(usr/)?s?bin/`)
 
-// comments matches those of shells, and those of languages like JavaScript.
-var comments = regexp.MustCompile(`(?m)(^|\s)(#([^!\n].*)?|//.*)$`)
+// scriptCommentPattern matches the comments of shells and of languages like JavaScript.
+var scriptCommentPattern = regexp.MustCompile(`(?m)(^|\s)(#([^!\n].*)?|//.*)$`)
 
-// scriptText returns the text of a script without comments; "" if it is another kind of file. The program itself may be
-// a script without a #! line.
-func scriptText(path string, program bool) (string, error) {
+// readScript returns the text of a script without its comments, or "" if the file is not a script. A script needs a #!
+// line, unless program says that the file is the program that is run.
+func readScript(path string, program bool) (string, error) {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() > textfile.MaxKeepalived {
 		return "", err
@@ -94,7 +98,7 @@ func scriptText(path string, program bool) (string, error) {
 	if err != nil || strings.Contains(text, "\x00") || !program && !strings.HasPrefix(text, "#!") {
 		return "", err
 	}
-	return comments.ReplaceAllString(text, ""), nil
+	return scriptCommentPattern.ReplaceAllString(text, ""), nil
 }
 
 var (
@@ -107,7 +111,9 @@ func isShell(argv []string) bool {
 	return len(argv) > 2 && shells.MatchString(argv[0]) && argv[1] == "-c"
 }
 
-func mainProgram(argv []string) string {
+// findMainProgram returns the first word of argv that is neither an interpreter nor an option. For `sh -c`, and if there
+// is no such word, it returns argv[0].
+func findMainProgram(argv []string) string {
 	i := slices.IndexFunc(argv, func(word string) bool { return !interpreters.MatchString(word) && !strings.HasPrefix(word, "-") })
 	if isShell(argv) || i < 0 {
 		return argv[0]
@@ -115,8 +121,8 @@ func mainProgram(argv []string) string {
 	return argv[i]
 }
 
-// sayFlaw says what keepalived has done with a program that it could not run as it was meant.
-func (c *conversion) sayFlaw(indent int, p program, isCheck bool) {
+// explainFlaw writes a comment on what keepalived did with a program that it could not run as intended.
+func (c *conversion) explainFlaw(indent int, p program, isCheck bool) {
 	did := "cannot start it"
 	switch {
 	case p.flaw == "":
@@ -134,20 +140,23 @@ func (c *conversion) sayFlaw(indent int, p program, isCheck bool) {
 	case isCheck:
 		did = "cannot start it, and counts this check as passed. TODO: try it, because here it counts"
 	}
-	c.say(indent, "%s %s (%s): keepalived %s", p.name, p.flaw, c.cite(p.at), did)
+	c.writeComment(indent, "%s %s (%s): keepalived %s", p.name, p.flaw, c.formatPosition(p.at), did)
 }
 
-// local matches commands that do not move an address: they log, send mail, announce it, or control the balancer.
-var local = regexp.MustCompile(`^(\S*/)?(logger|echo|printf|date|touch|rm|sleep|true|exit|mail|mailx|sendmail|arping|conntrackd|primary-backup\.sh)( |$)|` +
+// localCommandPattern matches commands that do not move an address: they log, send mail, announce an address, or control
+// the balancer.
+var localCommandPattern = regexp.MustCompile(`^(\S*/)?(logger|echo|printf|date|touch|rm|sleep|true|exit|mail|mailx|sendmail|arping|conntrackd|primary-backup\.sh)( |$)|` +
 	`^\S*(systemctl|service|/init\.d/)\S* .*(haproxy|nginx|apache2|httpd|conntrackd)|^\S*/init\.d/(haproxy|nginx|apache2|httpd) `)
 
-// reaches matches what a script that moves an address has at least: a call over the network, or of another program.
-var reaches = regexp.MustCompile(`\b(ip|ifconfig|curl|wget|https?|nc|ssh|import|require|use)\b|\.(sh|py|pl|rb|php)\b|\./`)
+// outsideCallPattern matches a call over the network, or a call of another script. A script without such a call cannot
+// move an address.
+var outsideCallPattern = regexp.MustCompile(`\b(ip|ifconfig|curl|wget|https?|nc|ssh|import|require|use)\b|\.(sh|py|pl|rb|php)\b|\./`)
 
-// isLocal reports whether the program does none but such things.
-func (p program) isLocal() bool {
-	_, script, _ := strings.Cut(p.calls(), "\n")
-	if !p.binary && !reaches.MatchString(script) && !moves.MatchString(script) {
+// actsOnlyLocally reports whether the program surely moves no address: its script calls nothing that could, or all its
+// commands match localCommandPattern.
+func (p program) actsOnlyLocally() bool {
+	_, script, _ := strings.Cut(p.stripMessages(), "\n")
+	if !p.binary && !outsideCallPattern.MatchString(script) && !moveCallPattern.MatchString(script) {
 		return true
 	}
 	text := strings.Join(p.argv, " ")
@@ -155,15 +164,16 @@ func (p program) isLocal() bool {
 		text = p.argv[2]
 	}
 	for _, command := range strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(";|&\n", r) }) {
-		if command = strings.TrimSpace(command); command != "" && !local.MatchString(command) {
+		command = strings.TrimSpace(command)
+		if command != "" && !localCommandPattern.MatchString(command) {
 			return false
 		}
 	}
 	return !strings.ContainsAny(text, "`$(")
 }
 
-// absolute returns a command that does not depend on the daemon's PATH.
-func absolute(argv []string) []string {
+// makeAbsolute returns a command that does not depend on the daemon's PATH.
+func makeAbsolute(argv []string) []string {
 	if path.IsAbs(argv[0]) {
 		return slices.Clone(argv)
 	}

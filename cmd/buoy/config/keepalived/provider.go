@@ -11,111 +11,112 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 )
 
-// provider writes the floating IPs and their provider: a cloud, the program that moves them, or layer2.
-func (c *conversion) provider() {
-	virtual, programs := c.virtualAddresses(c.unit), c.programs()
-	moving := movers(programs, virtual)
+// writeIPsAndProvider writes the floating IPs and their provider: a cloud, the program that moves them, or layer2.
+func (c *conversion) writeIPsAndProvider() {
+	virtual, programs := c.readVirtualAddresses(c.unit), c.readMasterPrograms()
+	moving := findMovers(programs, virtual)
 	for _, a := range virtual {
 		if a.extra {
-			c.say(0, "TODO: %s (%s) is not the first address on its line, so keepalived ignores it: should it move, too?", a.ip, c.cite(a.line.at))
+			c.writeComment(0, "TODO: %s (%s) is not the first address on its line, so keepalived ignores it: should it move, too?", a.ip, c.formatPosition(a.line.at))
 		}
 	}
 	switch {
 	case len(moving) > 0:
-		c.cloudAddresses(moving, virtual)
-		c.cloudProvider(moving)
-	case len(virtual) > 0 && !slices.ContainsFunc(virtual, func(a address) bool { return !a.isLocal() }):
-		c.floatingIPs(ipsOf(virtual), "")
-		c.key(0, "provider:", "TODO: what routes these addresses to this machine? %s has no neighbours (%s)", virtual[0].iface, c.cite(virtual[0].line.at))
-		c.key(2, `command: {claim: [/bin/false, "{ip}"]}`, "")
+		c.writeMovedIPs(moving, virtual)
+		c.writeMoverProvider(moving)
+	case len(virtual) > 0 && !slices.ContainsFunc(virtual, func(a virtualAddress) bool { return !a.isLocal() }):
+		c.writeFloatingIPs(listIPs(virtual), "")
+		c.writeKey(0, "provider:", "TODO: what routes these addresses to this machine? %s has no neighbours (%s)", virtual[0].iface, c.formatPosition(virtual[0].line.at))
+		c.writeKey(2, `command: {claim: [/bin/false, "{ip}"]}`, "")
 	default:
-		c.layer2(virtual)
+		c.writeLayer2(virtual)
 		for _, p := range slices.CompactFunc(programs, func(a, b program) bool { return a.name == b.name }) {
-			c.ask(p, "Then the provider has to run it: /usr/share/doc/buoy/docs/command.md")
+			c.writeMoverTODO(p, "Then the provider has to run it: /usr/share/doc/buoy/docs/command.md")
 		}
 	}
 }
 
-// ask asks what a program does, because nothing here shows it. then is what to do if it moves the address, or if not.
-func (c *conversion) ask(p program, then string) {
+// writeMoverTODO writes a TODO that asks the operator whether the program moves the address, because its text does not
+// show that. advice says what follows from the answer.
+func (c *conversion) writeMoverTODO(p program, advice string) {
 	unread := ""
-	if p.unread {
+	if p.unreadable {
 		unread = " cannot be read here"
 	}
-	c.say(2, "TODO: %s (%s)%s: does it move the address? %s", p.name, c.cite(p.at), unread, then)
+	c.writeComment(2, "TODO: %s (%s)%s: does it move the address? %s", p.name, c.formatPosition(p.at), unread, advice)
 }
 
-// layer2 writes the provider that puts the addresses on an interface of the holder.
-func (c *conversion) layer2(virtual []address) {
-	c.onInterface = true
-	iface := cmp.Or(c.iface(c.members[0]), "eth0")
-	if i := slices.IndexFunc(virtual, func(a address) bool { return !a.isLocal() && a.iface != "" }); i >= 0 {
+// writeLayer2 writes the provider that puts the addresses on an interface of the holder.
+func (c *conversion) writeLayer2(virtual []virtualAddress) {
+	c.usesLayer2 = true
+	iface := cmp.Or(c.readInterface(c.members[0]), "eth0")
+	if i := slices.IndexFunc(virtual, func(a virtualAddress) bool { return !a.isLocal() && a.iface != "" }); i >= 0 {
 		iface = virtual[i].iface
 	}
 	var ips []netip.Addr
 	for _, a := range virtual {
 		if a.iface != "" && a.iface != iface {
-			c.missingSetting(a.line, "is left out: one interface carries all addresses, here "+iface+", and this was on "+a.iface+". TODO: a cluster of its own")
+			c.reportMissingSetting(a.line, "is left out: one interface carries all addresses, here "+iface+", and this was on "+a.iface+". TODO: a cluster of its own")
 			continue
 		}
 		ips = append(ips, a.ip)
 	}
 	comment := ""
 	if len(ips) == 0 {
-		comment = fmt.Sprintf("TODO: the addresses to keep; there is no virtual_ipaddress (%s)", c.cite(c.head().at))
+		comment = fmt.Sprintf("TODO: the addresses to keep; there is no virtual_ipaddress (%s)", c.formatPosition(c.firstSection().at))
 	}
-	c.floatingIPs(ips, comment)
-	c.key(0, "provider:", "")
-	c.key(2, "layer2: {interface: "+scalar(iface)+"}", "needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md")
+	c.writeFloatingIPs(ips, comment)
+	c.writeKey(0, "provider:", "")
+	c.writeKey(2, "layer2: {interface: "+formatScalar(iface)+"}", "needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md")
 }
 
-// floatingIPs writes the addresses, or a placeholder if there are none.
-func (c *conversion) floatingIPs(ips []netip.Addr, comment string) {
+// writeFloatingIPs writes the addresses, or a placeholder if ips is empty.
+func (c *conversion) writeFloatingIPs(ips []netip.Addr, comment string) {
 	var list []string
 	for _, a := range ips {
-		list = append(list, ip(a, false))
+		list = append(list, formatIP(a, false))
 	}
 	if len(list) == 0 {
 		list = []string{config.ExampleIP.String()}
 	}
-	c.key(0, "floating_ips: ["+strings.Join(list, ", ")+"]", "%s", comment)
+	c.writeKey(0, "floating_ips: ["+strings.Join(list, ", ")+"]", "%s", comment)
 }
 
-// withoutNodes returns the addresses that are not those of this node and its peers.
-func (c *conversion) withoutNodes(ips []netip.Addr) []netip.Addr {
-	return slices.DeleteFunc(ips, func(a netip.Addr) bool { return slices.Contains(c.nodes, a) })
+// removeMemberIPs returns ips without the addresses of this node and its peers.
+func (c *conversion) removeMemberIPs(ips []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(ips, func(a netip.Addr) bool { return slices.Contains(c.memberIPs, a) })
 }
 
-// cloudAddresses writes the addresses that the programs move. Those of virtual_ipaddress are known to move, and so are
-// those among the arguments; an address in the text of a script is only a guess. With a cloud, private ones are often
-// there only because keepalived requires that block.
-func (c *conversion) cloudAddresses(moving []program, virtual []address) {
+// writeMovedIPs writes the addresses that the programs move as floating_ips. Addresses in virtual_ipaddress and among a
+// program's arguments are known to move, while an address in the text of a script is only a guess. With a cloud, private
+// addresses are often listed only because keepalived requires a virtual_ipaddress block.
+func (c *conversion) writeMovedIPs(moving []program, virtual []virtualAddress) {
 	var known, private, named, guessed []netip.Addr
-	m, where := moving[0], c.cite(moving[0].at)
+	m, where := moving[0], c.formatPosition(moving[0].at)
 	for _, a := range virtual {
-		if m.api() != "" && config.IsPrivate(a.ip) {
+		if m.detectAPI() != "" && config.IsPrivate(a.ip) {
 			private = append(private, a.ip)
 		} else {
 			known = append(known, a.ip)
 		}
 	}
 	for _, p := range moving {
-		for _, a := range c.withoutNodes(p.addresses()) {
+		for _, a := range c.removeMemberIPs(p.findArgumentIPs()) {
 			if !config.IsPrivate(a) {
 				named = append(named, a)
-			} else if clouds.Of(p.api()).APIURL == "" {
+			} else if clouds.Of(p.detectAPI()).APIURL == "" {
 				guessed = append(guessed, a)
 			}
 		}
-		guessed = append(guessed, c.withoutNodes(publicIPs(p.calls()))...)
+		guessed = append(guessed, c.removeMemberIPs(findPublicIPs(p.stripMessages()))...)
 	}
-	guessed = distinct(guessed)
-	ips, comment := distinct(slices.Concat(known, named)), ""
+	guessed = removeDuplicates(guessed)
+	ips, comment := removeDuplicates(slices.Concat(known, named)), ""
 	switch {
 	case len(known) > 0 && len(ips) > len(known):
 		comment = fmt.Sprintf("TODO: %s is not in virtual_ipaddress; does it move, too? (%s)", ips[len(known)], where)
-	case len(ips) > 0:
-	case len(private) > 0 && clouds.Of(m.api()).APIURL == "":
+	case len(ips) > 0: // The addresses are certain, and need no comment.
+	case len(private) > 0 && clouds.Of(m.detectAPI()).APIURL == "":
 		ips = private
 		if !strings.Contains(m.text, private[0].String()) {
 			comment = fmt.Sprintf("TODO: does %s (%s) move this one, or another?", m.name, where)
@@ -125,14 +126,14 @@ func (c *conversion) cloudAddresses(moving []program, virtual []address) {
 	default:
 		comment = fmt.Sprintf("TODO: the address that %s moves (%s)", m.name, where)
 	}
-	c.floatingIPs(ips, comment)
-	c.writeSpread(ips, m.api())
+	c.writeFloatingIPs(ips, comment)
+	c.writeSpread(ips, m.detectAPI())
 	for _, a := range virtual {
 		if !slices.Contains(ips, a.ip) {
-			c.say(0, "%s (%s) is left out: a cloud moves only its own addresses. If clients use this one: /usr/share/doc/buoy/docs/layer2.md", a.ip, c.cite(a.line.at))
+			c.writeComment(0, "%s (%s) is left out: a cloud moves only its own addresses. If clients use this one: /usr/share/doc/buoy/docs/layer2.md", a.ip, c.formatPosition(a.line.at))
 		}
 	}
-	c.moved = ips
+	c.movedIPs = ips
 }
 
 // writeSpread lets the balancers share the addresses if they did so before, or if one machine cannot have them all.
@@ -144,39 +145,41 @@ func (c *conversion) writeSpread(ips []netip.Addr, api string) {
 		}
 	}
 	switch cloud := clouds.Of(api); {
-	case c.crossed && len(ips) > 1:
-		c.key(0, "spread: true", "as with the priorities of %s; which balancer gets which address may differ", list(c.merged, unit.name))
+	case c.prioritiesDiffer && len(ips) > 1:
+		c.writeKey(0, "spread: true", "as with the priorities of %s; which balancer gets which address may differ", joinUnits(c.mergedUnits, unit.name))
 	case cloud.MaxPerInstance == 1 && max(v4, len(ips)-v4) > 1:
-		c.key(0, "spread: true", "the balancers share the addresses: a %s has at most one of each family", cloud.Noun)
+		c.writeKey(0, "spread: true", "the balancers share the addresses: a %s has at most one of each family", cloud.Noun)
 	}
 }
 
-func (c *conversion) cloudProvider(moving []program) {
+// writeMoverProvider writes the provider that replaces the programs that move the addresses: a cloud if buoy knows the
+// API of the first program, and otherwise a command that runs that program.
+func (c *conversion) writeMoverProvider(moving []program) {
 	m := moving[0]
-	c.replaced = []position{m.at}
-	c.key(0, "provider:", "")
-	c.sayFlaw(2, m, false)
-	if cloud := clouds.Of(m.api()); cloud.APIURL != "" {
-		c.key(2, cloud.Name+": {}", "instead of %s (%s). TODO: the API token, in /etc/buoy/%s", m.name, c.cite(m.at), cloud.TokenFile)
+	c.replacedPrograms = []position{m.at}
+	c.writeKey(0, "provider:", "")
+	c.explainFlaw(2, m, false)
+	if cloud := clouds.Of(m.detectAPI()); cloud.APIURL != "" {
+		c.writeKey(2, cloud.Name+": {}", "instead of %s (%s). TODO: the API token, in /etc/buoy/%s", m.name, c.formatPosition(m.at), cloud.TokenFile)
 		return
 	}
-	if m.api() == "" {
-		c.ask(m, "If keepalived itself did: /usr/share/doc/buoy/docs/layer2.md")
+	if m.detectAPI() == "" {
+		c.writeMoverTODO(m, "If keepalived itself did: /usr/share/doc/buoy/docs/layer2.md")
 	}
-	claim := m.template(c.moved)
+	claim := m.buildClaimCommand(c.movedIPs)
 	for _, other := range moving[1:] {
-		if slices.Equal(other.template(c.moved), claim) {
-			c.replaced = append(c.replaced, other.at)
+		if slices.Equal(other.buildClaimCommand(c.movedIPs), claim) {
+			c.replacedPrograms = append(c.replacedPrograms, other.at)
 		} else {
-			c.ask(other, "Then claim has to run it, too")
+			c.writeMoverTODO(other, "Then claim has to run it, too")
 		}
 	}
-	c.limits(2, m)
-	c.key(2, "command:", "")
+	c.explainLimits(2, m)
+	c.writeKey(2, "command:", "")
 	if holdsSecret(claim) {
-		c.key(4, "claim: ["+scalar(claim[0])+`, "{ip}"]`, "TODO: its arguments (%s) hold a secret; let it read that from a file", c.cite(m.at))
+		c.writeKey(4, "claim: ["+formatScalar(claim[0])+`, "{ip}"]`, "TODO: its arguments (%s) hold a secret; let it read that from a file", c.formatPosition(m.at))
 	} else {
-		c.key(4, "claim: "+flow(claim), "")
+		c.writeKey(4, "claim: "+formatFlowList(claim), "")
 	}
-	c.say(4, "TODO: holder: [/a/program, \"{ip}\"], so that buoy can verify the holder: /usr/share/doc/buoy/docs/command.md")
+	c.writeComment(4, "TODO: holder: [/a/program, \"{ip}\"], so that buoy can verify the holder: /usr/share/doc/buoy/docs/command.md")
 }

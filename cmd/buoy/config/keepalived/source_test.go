@@ -89,7 +89,7 @@ func TestRead(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			file, _, err := read(writeConf(t, c.text, c.others...), "lb1")
+			file, _, err := parseConfig(writeConf(t, c.text, c.others...), "lb1")
 			if err != nil {
 				t.Fatal(err)
 			}

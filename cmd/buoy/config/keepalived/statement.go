@@ -16,12 +16,12 @@ type statement struct {
 	block bool
 	inner []*statement
 
-	read    bool // a setting of buoy depends on it
-	section bool // each statement of its block is read by itself
+	read      bool // A setting of buoy depends on the statement.
+	isSection bool // The statements in the block are marked as read one by one.
 }
 
-// all returns the statements with one of the keywords in the block of s, and notes that they are read.
-func (s *statement) all(keywords ...string) []*statement {
+// readAll returns the statements with one of the keywords in the block of s, and marks them as read.
+func (s *statement) readAll(keywords ...string) []*statement {
 	var found []*statement
 	for _, n := range s.inner {
 		if slices.Contains(keywords, n.words[0]) {
@@ -32,18 +32,20 @@ func (s *statement) all(keywords ...string) []*statement {
 	return found
 }
 
-// last returns the last of these statements, which is the one that counts in most cases; nil if there is none.
-func (s *statement) last(keywords ...string) *statement { return last(s.all(keywords...)) }
+// readLast returns the last statement that readAll finds, or nil. For most keywords, keepalived uses the last statement.
+func (s *statement) readLast(keywords ...string) *statement {
+	return lastStatement(s.readAll(keywords...))
+}
 
-func last(statements []*statement) *statement {
+func lastStatement(statements []*statement) *statement {
 	if len(statements) == 0 {
 		return nil
 	}
 	return statements[len(statements)-1]
 }
 
-// lines returns the lines inside of blocks.
-func lines(blocks []*statement) []*statement {
+// listInnerLines returns the lines inside of blocks.
+func listInnerLines(blocks []*statement) []*statement {
 	var all []*statement
 	for _, b := range blocks {
 		all = append(all, b.inner...)
@@ -51,13 +53,13 @@ func lines(blocks []*statement) []*statement {
 	return all
 }
 
-// unread returns the statements on which no setting of buoy depends.
-func (s *statement) unread() []*statement {
+// findUnread returns the statements on which no setting of buoy depends.
+func (s *statement) findUnread() []*statement {
 	var found []*statement
 	for _, n := range s.inner {
 		switch {
-		case n.section:
-			found = append(found, n.unread()...)
+		case n.isSection:
+			found = append(found, n.findUnread()...)
 		case !n.read:
 			found = append(found, n)
 		}
@@ -65,7 +67,7 @@ func (s *statement) unread() []*statement {
 	return found
 }
 
-// arg returns the i-th word after the keyword; "" if there is none, or no statement.
+// arg returns the i-th word after the keyword. It returns "" if there is no such word, or if s is nil.
 func (s *statement) arg(i int) string {
 	if s == nil || i >= len(s.words) {
 		return ""
@@ -73,10 +75,10 @@ func (s *statement) arg(i int) string {
 	return s.words[i]
 }
 
-// keyword returns the first word; "" if there is no statement.
+// keyword returns the first word, or "" if s is nil.
 func (s *statement) keyword() string { return s.arg(0) }
 
-// isOn returns the value of a switch, which is on without a value.
+// isOn reports whether the statement turns a switch on. A switch without a value is on.
 func (s *statement) isOn() bool {
 	return s != nil && slices.Contains([]string{"", "on", "true", "yes"}, s.arg(1))
 }
@@ -84,66 +86,70 @@ func (s *statement) isOn() bool {
 // userName matches the user that may follow the program of a notify.
 var userName = regexp.MustCompile(`^[a-z_][a-z0-9_-]*$`)
 
-// command returns the program that the statement runs, with its arguments; nil if there is none, or if it ends inside a
-// quotation. loose are the last of them if they stand outside of the quotation marks: keepalived reads one word.
-func (s *statement) command() (argv, loose []string) {
+// parseCommand returns the program that the statement runs, with its arguments. argv is nil if there is no program, or if
+// a quotation is not closed. unquotedArgs are the trailing arguments that stand outside of the quotation marks, which
+// keepalived does not pass: it reads only one word.
+func (s *statement) parseCommand() (argv, unquotedArgs []string) {
 	all, err := config.SplitCommand(s.text)
 	if err != nil || len(all) < 2 {
 		return nil, nil
 	}
 	argv, _ = config.SplitCommand(all[1])
-	states := []string{"master", "backup", "fault", "stop", "start", "up", "down"} // which are meant as arguments
+	states := []string{"master", "backup", "fault", "stop", "start", "up", "down"} // These words are arguments, not user names.
 	if len(all) > 2 && (s.words[0] == "script" || !userName.MatchString(all[2]) || slices.Contains(states, all[2])) {
-		loose = all[2:]
+		unquotedArgs = all[2:]
 	}
-	return append(argv, loose...), loose
+	return append(argv, unquotedArgs...), unquotedArgs
 }
 
-// read returns the configuration at path for a host, as one block, and its source.
-func read(path, host string) (file *statement, s *source, err error) {
+// parseConfig parses the configuration at path as the given host sees it. It returns the whole file as one block, and the
+// source that expanded it.
+func parseConfig(path, host string) (file *statement, s *source, err error) {
 	file = &statement{at: position{file: path}}
 	b := builder{open: []*statement{file}}
 	s = &source{
-		host: host, emit: b.line, hosts: map[string]bool{},
+		host: host, emit: b.addLine, hosts: map[string]bool{},
 		variables: map[string][]string{"_INSTANCE": {host}, "_HASH": {"#"}, "_BANG": {"!"}, "_RANDOM": {"0"}},
 	}
-	if err := s.file(path, 0); err != nil {
+	if err := s.expandFile(path, 0); err != nil {
 		return nil, nil, err
 	}
-	if open := last(b.open); open != file {
+	if open := lastStatement(b.open); open != file {
 		return nil, nil, open.at.errorf("%s: found { without its }", open.words[0])
 	}
 	return file, s, nil
 }
 
-// builder makes statements and blocks of lines.
+// builder assembles lines into a tree of statements.
 type builder struct {
-	open []*statement // blocks, from the outermost; the first is the file
+	open []*statement // the blocks that are not closed yet, beginning with the file itself
 	last *statement   // the statement whose block a { would begin
 }
 
-// line adds a statement, or begins or ends a block.
-func (b *builder) line(at position, text string) error {
-	in := last(b.open)
+// addLine adds a statement, or begins or ends a block.
+func (b *builder) addLine(at position, text string) error {
+	in := lastStatement(b.open)
 	switch {
 	case text == "{" && b.last == nil:
 		return at.errorf("found { where a word is expected")
 	case text == "{":
 		b.last.block = true
-		b.open, b.last = append(b.open, b.last), nil
+		b.open = append(b.open, b.last)
+		b.last = nil
 	case text == "}" && len(b.open) == 1:
 		return at.errorf("found } without its {")
 	case text == "}":
-		b.open, b.last = b.open[:len(b.open)-1], nil
+		b.open = b.open[:len(b.open)-1]
+		b.last = nil
 	default:
-		b.last = &statement{at: at, text: text, words: words(text)}
+		b.last = &statement{at: at, text: text, words: splitWords(text)}
 		in.inner = append(in.inner, b.last)
 	}
 	return nil
 }
 
-// words splits at spaces, except within "...". A missing second " is assumed at the end of the line.
-func words(text string) []string {
+// splitWords splits text at spaces, except within "...". A missing closing " is assumed at the end of the line.
+func splitWords(text string) []string {
 	var out []string
 	for {
 		text = strings.TrimSpace(text)

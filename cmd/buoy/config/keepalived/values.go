@@ -9,64 +9,65 @@ import (
 	"time"
 )
 
-// placeholder matches what templates have in place of a value.
-var placeholder = regexp.MustCompile(`\$\w+|<[\w .-]+>|@\w+@|%\w+%|__\w+__|[A-Z][A-Z0-9]+(_[A-Z][A-Z0-9]*)+`)
+// placeholderPattern matches what templates have in place of a value.
+var placeholderPattern = regexp.MustCompile(`\$\w+|<[\w .-]+>|@\w+@|%\w+%|__\w+__|[A-Z][A-Z0-9]+(_[A-Z][A-Z0-9]*)+`)
 
-// fail records an error in a statement. The conversion continues, and returns the first one.
-func (c *conversion) fail(n *statement, format string, args ...any) {
+// recordError records an error in the statement n, unless an earlier error is recorded. The conversion continues, and
+// Convert returns the first error.
+func (c *conversion) recordError(n *statement, format string, args ...any) {
 	if c.err != nil {
 		return
 	}
-	if found := placeholder.FindString(n.text); found != "" {
-		format, args = isTemplate, []any{found}
+	if found := placeholderPattern.FindString(n.text); found != "" {
+		format, args = templateErrorFormat, []any{found}
 	}
 	c.err = n.at.errorf(n.words[0]+": "+format, args...)
 }
 
-// number returns the value of n, or def if there is no such statement.
-func (c *conversion) number(n *statement, def, lowest, highest int) int {
+// readInt returns the value of n, or def if there is no such statement.
+func (c *conversion) readInt(n *statement, def, minValue, maxValue int) int {
 	if n == nil {
 		return def
 	}
 	v, err := strconv.Atoi(n.arg(1))
-	if err != nil || v < lowest || v > highest {
-		c.fail(n, "found %q; allowed: a whole number, %d..%d", n.arg(1), lowest, highest)
+	if err != nil || v < minValue || v > maxValue {
+		c.recordError(n, "found %q; allowed: a whole number, %d..%d", n.arg(1), minValue, maxValue)
 	}
 	return v
 }
 
-// seconds returns a time that may have a fraction, or def if there is no such statement.
-func (c *conversion) seconds(n *statement, def time.Duration, longest float64) time.Duration {
+// readSeconds returns a time that may have a fraction, or def if there is no such statement.
+func (c *conversion) readSeconds(n *statement, def time.Duration, maxValue float64) time.Duration {
 	if n == nil {
 		return def
 	}
 	v, err := strconv.ParseFloat(n.arg(1), 64)
-	if err != nil || !(v >= 0 && v <= longest) {
-		c.fail(n, "found %q; allowed: seconds, up to %v", n.arg(1), longest)
+	if err != nil || !(v >= 0 && v <= maxValue) {
+		c.recordError(n, "found %q; allowed: seconds, up to %v", n.arg(1), maxValue)
 		return def
 	}
 	return time.Duration(v * float64(time.Second)).Round(time.Microsecond)
 }
 
-// ip returns the value of n; the zero Addr if there is no such statement.
-func (c *conversion) ip(n *statement) netip.Addr {
+// readIP returns the address that is the value of n, or the zero Addr if n is nil.
+func (c *conversion) readIP(n *statement) netip.Addr {
 	if n == nil {
 		return netip.Addr{}
 	}
 	ip, ok := parseIP(n.arg(1))
 	if !ok {
-		c.fail(n, "found %q; allowed: an IP address", n.arg(1))
+		c.recordError(n, "found %q; allowed: an IP address", n.arg(1))
 	}
 	return ip
 }
 
-// ips returns the addresses of a line. keepalived reads only the first one, with which the line has to begin.
-func (c *conversion) ips(line *statement) (all []netip.Addr) {
+// readIPs returns all addresses on a line, which has to begin with an address. keepalived reads only the first address.
+func (c *conversion) readIPs(line *statement) (all []netip.Addr) {
 	for i, word := range line.words {
 		ip, ok := parseIP(strings.TrimSuffix(word, ","))
 		switch {
 		case i == 0 && !ok:
-			c.fail(line, "found no IP address at the beginning of the line")
+			c.recordError(line, "found no IP address at the beginning of the line")
 		case ok && (i == 0 || !slices.Contains([]string{"brd", "broadcast", "peer"}, line.words[i-1])):
 			all = append(all, ip)
 		}
@@ -81,19 +82,20 @@ func parseIP(text string) (ip netip.Addr, ok bool) {
 	return ip.Unmap(), err == nil && !ip.IsUnspecified() && !ip.IsMulticast()
 }
 
-// iface returns the interface of an instance; "" if it has none.
-func (c *conversion) iface(instance *statement) string {
-	n := instance.last("interface")
+// readInterface returns the interface of an instance, or "" if the instance names no interface.
+func (c *conversion) readInterface(instance *statement) string {
+	n := instance.readLast("interface")
 	if n == nil {
 		return ""
 	}
-	return c.ifaceName(n, n.arg(1))
+	return c.validateInterfaceName(n, n.arg(1))
 }
 
-// ifaceName returns name, a word of n, if it is one that an interface can have.
-func (c *conversion) ifaceName(n *statement, name string) string {
+// validateInterfaceName records an error in n unless name is a valid name for a network interface. It returns name in
+// either case.
+func (c *conversion) validateInterfaceName(n *statement, name string) string {
 	if name == "" || len(name) > 15 || strings.ContainsAny(name, "/:;$ \t") || name[0] == '.' {
-		c.fail(n, "found %q; allowed: the name of a network interface", name)
+		c.recordError(n, "found %q; allowed: the name of a network interface", name)
 	}
 	return name
 }

@@ -8,11 +8,11 @@ import (
 
 var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*`)
 
-// random matches ${_RANDOM MIN MAX}. MIN is as good as any other result.
-var random = regexp.MustCompile(`\$\{_RANDOM +([0-9]+)[ 0-9]*\}`)
+// randomPattern matches ${_RANDOM MIN MAX}. MIN is as good as any other result.
+var randomPattern = regexp.MustCompile(`\$\{_RANDOM +([0-9]+)[ 0-9]*\}`)
 
-// definition splits $NAME=VALUE.
-func definition(line string) (name, value string, ok bool) {
+// parseDefinition splits $NAME=VALUE.
+func parseDefinition(line string) (name, value string, ok bool) {
 	rest, ok := strings.CutPrefix(line, "$")
 	if !ok {
 		return "", "", false
@@ -22,9 +22,9 @@ func definition(line string) (name, value string, ok bool) {
 	return name, strings.TrimSpace(value), ok && name != ""
 }
 
-// substitute returns the line with its variables expanded; nil if it has no defined ones. Undefined variables stay as
-// they are, and so do those of several lines, except at the end of the line.
-func (s *source) substitute(line string) []string {
+// expandVariables returns the lines that result from expanding the variables in line, or nil if line has no defined
+// variable. Undefined variables stay as they are. A variable of several lines is expanded only at the end of the line.
+func (s *source) expandVariables(line string) []string {
 	var b strings.Builder
 	var more []string
 	found := false
@@ -34,7 +34,7 @@ func (s *source) substitute(line string) []string {
 		if !dollar {
 			break
 		}
-		name, tail := reference(after)
+		name, tail := parseReference(after)
 		value, defined := s.variables[name]
 		if name == "" || !defined || len(value) > 1 && tail != "" {
 			b.WriteByte('$')
@@ -54,8 +54,9 @@ func (s *source) substitute(line string) []string {
 	return append([]string{strings.TrimSpace(b.String())}, more...)
 }
 
-// reference splits the text after a $ into NAME or {NAME} and the rest; "" if there is no name.
-func reference(text string) (name, tail string) {
+// parseReference splits the text after a $ into the name, written as NAME or {NAME}, and the rest. name is "" if the text
+// is no reference to a variable.
+func parseReference(text string) (name, tail string) {
 	inner, braces := strings.CutPrefix(text, "{")
 	name = variableName.FindString(inner)
 	tail = inner[len(name):]
@@ -68,54 +69,57 @@ func reference(text string) (name, tail string) {
 	return "", text
 }
 
-const repetitions = "~SEQ(NAME, FIRST, STEP, LAST), ~SEQx(...) or ~LST(NAME, VALUE, ...), and the text to repeat"
+const repetitionSyntax = "~SEQ(NAME, FIRST, STEP, LAST), ~SEQx(...) or ~LST(NAME, VALUE, ...), and the text to repeat"
 
-// item matches a word of a list, or several in braces.
-var item = regexp.MustCompile(`\{[^{}]*\}|[^,{}\s]+`)
+// listItemPattern matches a word of a list, or several in braces.
+var listItemPattern = regexp.MustCompile(`\{[^{}]*\}|[^,{}\s]+`)
 
-// repeat expands ~SEQ(NAME, [[FIRST, [STEP,]] LAST) REST and ~LST(NAME, VALUE, ...) REST: REST once for each value.
-func (s *source) repeat(at position, line string, depth, steps int) error {
+// expandRepetition expands ~SEQ(NAME, [[FIRST, [STEP,]] LAST) REST and ~LST(NAME, VALUE, ...) REST: REST once for each value.
+func (s *source) expandRepetition(at position, line string, depth, steps int) error {
 	head, rest, closed := strings.Cut(line, ")")
 	kind, inner, opened := strings.Cut(head, "(")
 	kind = strings.TrimSpace(kind)
-	if put := s.substitute(inner); put != nil {
+	if put := s.expandVariables(inner); put != nil {
 		inner = put[0]
 	}
-	items := item.FindAllString(inner, -1)
+	items := listItemPattern.FindAllString(inner, -1)
 	if !closed || !opened || len(items) < 2 {
-		return at.errorf("found %s; understood: %s", head, repetitions)
+		return at.errorf("found %s; understood: %s", head, repetitionSyntax)
 	}
 	values := items[1:]
 	if kind != "~LST" {
 		var ok bool
-		if values, ok = numbers(kind, values); !ok {
-			return at.errorf("found %s; understood: %s", head, repetitions)
+		values, ok = expandSequence(kind, values)
+		if !ok {
+			return at.errorf("found %s; understood: %s", head, repetitionSyntax)
 		}
 	}
-	names := inBraces(items[0])
+	names := splitBracedList(items[0])
 	for _, value := range values {
-		words := inBraces(value)
+		words := splitBracedList(value)
 		if len(words) != len(names) {
 			return at.errorf("found %s; understood: as many values as names, such as ~LST({A, B}, {1, 2}, {3, 4})", head)
 		}
 		for i, name := range names {
 			s.variables[name] = []string{words[i]}
 		}
-		if err := s.line(at, strings.TrimSpace(rest), depth, steps+1); err != nil {
+		if err := s.expandLine(at, strings.TrimSpace(rest), depth, steps+1); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// inBraces returns the words of {A, B}, or the one word without braces.
-func inBraces(text string) []string {
+// splitBracedList returns the words of {A, B}, or the one word without braces.
+func splitBracedList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune("{}, \t", r) })
 }
 
-// numbers returns the sequence that the words of ~SEQ or ~SEQx describe. It ends where no configuration has more lines.
-func numbers(kind string, words []string) (all []string, ok bool) {
-	base := map[string]int{"~SEQ": 10, "~SEQx": 16}[kind]
+// expandSequence returns the numbers that the arguments of ~SEQ or ~SEQx describe. It stops after more than maxLines
+// numbers, which no configuration may exceed.
+func expandSequence(kind string, words []string) (all []string, ok bool) {
+	bases := map[string]int{"~SEQ": 10, "~SEQx": 16}
+	base := bases[kind]
 	var n []int64
 	for _, word := range words {
 		v, err := strconv.ParseInt(word, 0, 32)
@@ -124,7 +128,7 @@ func numbers(kind string, words []string) (all []string, ok bool) {
 		}
 		n = append(n, v)
 	}
-	first, step, last, ok := span(n)
+	first, step, last, ok := parseRange(n)
 	if !ok || base == 0 {
 		return nil, false
 	}
@@ -134,10 +138,11 @@ func numbers(kind string, words []string) (all []string, ok bool) {
 	return all, true
 }
 
-// span returns the range that one to three numbers mean: LAST; FIRST and LAST; FIRST, STEP and LAST.
-func span(n []int64) (first, step, last int64, ok bool) {
+// parseRange returns the range that one to three numbers mean: LAST; FIRST and LAST; FIRST, STEP and LAST.
+func parseRange(n []int64) (first, step, last int64, ok bool) {
 	first, step = 1, 1
-	switch last = n[len(n)-1]; len(n) {
+	last = n[len(n)-1]
+	switch len(n) {
 	case 1:
 		if last < 0 {
 			first = -1

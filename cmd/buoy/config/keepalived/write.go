@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	commentColumn = 36  // like in examples/buoy.yaml
+	commentColumn = 36  // as in examples/buoy.yaml
 	maxWidth      = 120 // a comment that would make the line longer is written above it
 )
 
@@ -22,78 +22,82 @@ type writer struct {
 	todo int
 }
 
-// gap writes an empty line between two groups of keys.
-func (w *writer) gap() {
+// writeBlankLine writes an empty line between two groups of keys.
+func (w *writer) writeBlankLine() {
 	if text := w.text.String(); text != "" && !strings.HasSuffix(text, "\n\n") {
 		w.text.WriteByte('\n')
 	}
 }
 
-// say writes a comment on a line of its own.
-func (w *writer) say(indent int, format string, args ...any) {
+// writeComment writes a comment on a line of its own.
+func (w *writer) writeComment(indent int, format string, args ...any) {
 	comment := config.Printable(fmt.Sprintf(format, args...))
-	w.count(comment)
+	w.countTODOs(comment)
 	fmt.Fprintf(&w.text, "%s# %s\n", strings.Repeat(" ", indent), comment)
 }
 
-// key writes an entry and, unless it is "", a comment beside it.
-func (w *writer) key(indent int, entry, format string, args ...any) {
+// writeKey writes a line of YAML with a comment beside it, or above it if the line would be too long. The comment may be
+// empty.
+func (w *writer) writeKey(indent int, entry, format string, args ...any) {
 	entry = strings.Repeat(" ", indent) + entry
 	comment := config.Printable(fmt.Sprintf(format, args...))
 	switch {
 	case comment == "":
 		fmt.Fprintln(&w.text, entry)
 	case max(commentColumn, utf8.RuneCountInString(entry)+1)+2+utf8.RuneCountInString(comment) > maxWidth:
-		w.say(indent, "%s", comment)
+		w.writeComment(indent, "%s", comment)
 		fmt.Fprintln(&w.text, entry)
 	default:
-		w.count(comment)
+		w.countTODOs(comment)
 		fmt.Fprintf(&w.text, "%-*s # %s\n", commentColumn-1, entry, comment)
 	}
 }
 
-func (w *writer) count(comment string) { w.todo += strings.Count(comment, "TODO:") }
+func (w *writer) countTODOs(comment string) { w.todo += strings.Count(comment, "TODO:") }
 
-// list writes items as a comment, several on each line.
-func (w *writer) list(head string, items []string) {
+// writeCommentList writes items as a comment, several on each line.
+func (w *writer) writeCommentList(head string, items []string) {
 	line := head
 	for i, item := range items {
 		if i < len(items)-1 {
 			item += ","
 		}
 		if len(line)+1+len(item) > maxWidth-20 {
-			w.say(0, "%s", line)
+			w.writeComment(0, "%s", line)
 			line = " "
 		}
 		line += " " + item
 	}
-	w.say(0, "%s", line)
+	w.writeComment(0, "%s", line)
 }
 
-// plain matches text that needs no quotes anywhere in YAML.
-var plain = regexp.MustCompile(`^-*[A-Za-z/][A-Za-z0-9/._+@=-]*$`)
+// plainScalarPattern matches text that needs no quotes anywhere in YAML.
+var plainScalarPattern = regexp.MustCompile(`^-*[A-Za-z/][A-Za-z0-9/._+@=-]*$`)
 
-func scalar(text string) string {
+// formatScalar returns text as a YAML string, with quotes if it needs them.
+func formatScalar(text string) string {
 	switch strings.ToLower(text) {
 	case "true", "false", "yes", "no", "on", "off", "null", "y", "n":
 		return strconv.Quote(text)
 	}
-	if plain.MatchString(text) {
+	if plainScalarPattern.MatchString(text) {
 		return text
 	}
 	return strconv.Quote(text)
 }
 
-func flow(items []string) string {
+// formatFlowList returns the items as a YAML list in brackets.
+func formatFlowList(items []string) string {
 	out := make([]string, len(items))
 	for i, item := range items {
-		out[i] = scalar(item)
+		out[i] = formatScalar(item)
 	}
 	return "[" + strings.Join(out, ", ") + "]"
 }
 
-// ip returns an address as a scalar; bracketed where a port could follow.
-func ip(a netip.Addr, bracketed bool) string {
+// formatIP returns an address as a YAML string. If bracketed is true, an IPv6 address gets brackets, as it needs where a
+// port could follow.
+func formatIP(a netip.Addr, bracketed bool) string {
 	switch {
 	case a.Is4():
 		return a.String()
