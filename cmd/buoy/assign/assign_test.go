@@ -33,7 +33,7 @@ func TestSlowConnectionIsNotPermanent(t *testing.T) {
 		}
 		defer p.Close()
 		_, err = p.Holder(t.Context(), ip)
-		if err == nil || permanent(err, ip, false) {
+		if err == nil || isPermanent(err, ip, false) {
 			t.Errorf("%v counts as permanent", err)
 		}
 	})
