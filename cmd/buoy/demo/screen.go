@@ -17,35 +17,36 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// screen prints the timeline. On a terminal it also keeps a table up to date below it. Safe for concurrent use.
+// screen prints the timeline. On a terminal it also keeps a table up to date below it. It is safe for
+// concurrent use.
 type screen struct {
 	out   io.Writer
-	width int // in letters; 0: no terminal, and therefore no table
+	width int // in columns; 0 if out is not a terminal, and then no table is shown
 	begun time.Time
 
 	mu   sync.Mutex
-	rows []string // of the table on the screen
+	rows []string // the rows of the table that is on the screen
 }
 
 func newScreen(out io.Writer) *screen {
 	return &screen{out: out, width: output.Width(out), begun: time.Now()}
 }
 
-// say adds a line to the timeline.
-func (s *screen) say(format string, args ...any) {
+// printEvent adds a line to the timeline, with the time since the start.
+func (s *screen) printEvent(format string, args ...any) {
 	line := fmt.Sprintf("%6.2fs  %s\n", time.Since(s.begun).Seconds(), fmt.Sprintf(format, args...))
-	s.print(line)
+	s.printText(line)
 }
 
-// print adds text without a time.
-func (s *screen) print(text string) {
+// printText adds text to the timeline, without a time.
+func (s *screen) printText(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.redraw(text, s.rows)
 }
 
-// table replaces the table; nil removes it.
-func (s *screen) table(rows []string) {
+// setTable replaces the table on the screen. With nil, it removes the table.
+func (s *screen) setTable(rows []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.redraw("", rows)
@@ -56,20 +57,20 @@ func (s *screen) table(rows []string) {
 func (s *screen) redraw(text string, rows []string) {
 	var b strings.Builder
 	if n := len(s.rows); n > 0 {
-		fmt.Fprintf(&b, "\x1b[%dA\x1b[J", n) // up to its first line, then clear to the end
+		fmt.Fprintf(&b, "\x1b[%dA\x1b[J", n) // Move up to the table's first line, and clear the screen from there.
 	}
 	b.WriteString(text)
 	s.rows = rows
 	for _, row := range s.rows {
-		// Cut, because a row that wraps takes two lines, and the next redraw would not go up far enough.
+		// A row that wraps would take two lines, and the next redraw would not go up far enough.
 		runes := []rune(row)
 		b.WriteString(string(runes[:min(len(runes), s.width-1)]) + "\n")
 	}
 	_, _ = io.WriteString(s.out, b.String())
 }
 
-// statusTable shows the status that the first daemon to answer reports.
-func statusTable(ctx context.Context, c *sandbox.Cluster) []string {
+// buildStatusTable returns the rows of the table, from the status of the first daemon that answers.
+func buildStatusTable(ctx context.Context, c *sandbox.Cluster) []string {
 	rows := []string{"", fmt.Sprintf("  the cloud says: %s → %s", sandbox.Address, cmp.Or(c.Holder(), "no member"))}
 	for _, n := range c.Nodes() {
 		status, err := n.Status(ctx)
@@ -78,15 +79,15 @@ func statusTable(ctx context.Context, c *sandbox.Cluster) []string {
 		}
 		rows = append(rows, fmt.Sprintf("  %-7s %-12s %-9s %s", "member", "state", "priority", "why"))
 		for _, m := range status.Members {
-			rows = append(rows, fmt.Sprintf("  %-7s %-12s %-9d %s", m.ID, m.State, m.EffectivePriority, why(m)))
+			rows = append(rows, fmt.Sprintf("  %-7s %-12s %-9d %s", m.ID, m.State, m.EffectivePriority, describeIneligibility(m)))
 		}
 		return rows
 	}
 	return append(rows, "  no daemon answers")
 }
 
-// why returns what keeps a member from holding the address; "" if nothing does.
-func why(m view.Member) string {
+// describeIneligibility returns what keeps a member from holding the address, or "" if nothing does.
+func describeIneligibility(m view.Member) string {
 	for _, check := range m.Checks {
 		if !check.OK {
 			return check.Name + ": " + check.Output
@@ -95,16 +96,16 @@ func why(m view.Member) string {
 	return m.Reason
 }
 
-// outageText returns how the service worked for its users.
-func outageText(o sandbox.Outage) string {
+// describeOutage returns how many requests failed, and how long the service was down.
+func describeOutage(o sandbox.Outage) string {
 	if o.Failed == 0 {
 		return fmt.Sprintf("no request of %d failed", o.Requests)
 	}
 	return fmt.Sprintf("%d of %d requests failed, service down for %d ms", o.Failed, o.Requests, o.Down.Milliseconds())
 }
 
-// stagesText returns how long each stage of a move took.
-func stagesText(t view.Transition) string {
+// describeStages returns how long each stage of a move took.
+func describeStages(t view.Transition) string {
 	s := t.StagesMS
 	bridge := ""
 	if s.Bridge > 0 {
@@ -114,10 +115,10 @@ func stagesText(t view.Transition) string {
 		s.Detect, s.Elect, bridge, s.Claim, s.Confirm, s.Total, t.Reason)
 }
 
-// explain prints what to try while --keep leaves the sandbox running.
-func (d *demo) explain() {
+// printSuggestions prints what to try while --keep leaves the sandbox running.
+func (d *demo) printSuggestions() {
 	c, lb1, lb2 := d.cluster, d.cluster.Node("lb1"), d.cluster.Node("lb2")
-	d.screen.print(fmt.Sprintf(`
+	d.screen.printText(fmt.Sprintf(`
 It keeps running until Ctrl-C; then everything is removed. Try, in another terminal:
 
   %[1]s
@@ -129,13 +130,13 @@ It keeps running until Ctrl-C; then everything is removed. Try, in another termi
   less %[2]s/lb1/buoy.log     # and buoy.yaml, haproxy.cfg of each node next to it
 
 The status page, for a browser: http://%[7]s/
-`, d.export(lb1), c.Dir, c.URL, lb2.HAProxy.PID(), lb1.Daemon.PID(), filepath.Base(d.binary), lb2.HTTPAddress))
+`, d.formatExportCommand(lb1), c.Dir, c.URL, lb2.HAProxy.PID(), lb1.Daemon.PID(), filepath.Base(d.binary), lb2.HTTPAddress))
 }
 
-// export returns the shell command after which all commands of buoy are about the node n.
-func (d *demo) export(n *sandbox.Node) string {
+// formatExportCommand returns the shell command that points all later buoy commands at the node n.
+func (d *demo) formatExportCommand(n *sandbox.Node) string {
 	line := "export BUOY_CONFIG=" + n.ConfigFile()
-	if os.Getenv("BUOY_SOCKET") != "" { // it has priority over the configuration
+	if os.Getenv("BUOY_SOCKET") != "" { // This variable would override the configuration.
 		line += " BUOY_SOCKET="
 	}
 	if found, err := exec.LookPath(filepath.Base(d.binary)); err != nil || found != d.binary {
