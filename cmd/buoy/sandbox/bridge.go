@@ -16,12 +16,14 @@ func (e *NoBridgeError) Error() string { return e.Reason }
 
 // StartBridge starts `buoy bridge` beside the node's daemon, unless it is running, and returns when other nodes could
 // serve its clients. The error is a *NoBridgeError if `buoy bridge` ends.
-func (n *Node) StartBridge(ctx context.Context) (err error) {
+func (n *Node) StartBridge(ctx context.Context) error {
 	if n.bridge.Running() {
 		return nil
 	}
 	path := filepath.Join(n.Dir, "bridge.log")
-	if n.bridge, err = startProcess(path, n.cluster.opts.Binary, "--config", n.ConfigFile(), "bridge"); err != nil {
+	bridge, err := startProcess(path, n.cluster.opts.Binary, "--config", n.ConfigFile(), "bridge")
+	n.bridge = bridge
+	if err != nil {
 		return err
 	}
 	return Poll(ctx, "the bridge of "+n.Name+" to be ready", func(context.Context) error {

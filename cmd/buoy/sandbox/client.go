@@ -10,21 +10,22 @@ import (
 	"time"
 )
 
-// Short times, so that outages are measured exactly.
+// The interval and the timeout are short, so that outages are measured precisely.
 const (
 	requestInterval = 10 * time.Millisecond
 	requestTimeout  = 250 * time.Millisecond
 )
 
-// Client is a client that sends one request after another, each over a new connection. Safe for concurrent use.
+// Client plays a user of the service: it sends one request after another, each over a new connection. It is safe for
+// concurrent use.
 type Client struct {
 	url    string
 	client *http.Client
 
-	mu     sync.Mutex
-	since  Outage
-	last   time.Time // when the last successful request began
-	broken time.Time // the same while requests fail; else zero
+	mu          sync.Mutex
+	outage      Outage
+	lastSuccess time.Time // when the last successful request began
+	downSince   time.Time // equals lastSuccess while requests fail, and is zero otherwise
 }
 
 // Outage says how the service worked for its users over some time.
@@ -34,7 +35,7 @@ type Outage struct {
 	// Down is the time without service: from the last successful request to the next one, summed over all outages that
 	// have ended.
 	Down time.Duration
-	// LastError is that of the last failed request; nil if none failed.
+	// LastError is the error of the last failed request, or nil if no request failed.
 	LastError error
 }
 
@@ -52,11 +53,11 @@ func (c *Client) Run(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		begun := time.Now()
-		err := c.request(ctx)
+		err := c.sendRequest(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		c.note(begun, err)
+		c.recordResult(begun, err)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -65,7 +66,7 @@ func (c *Client) Run(ctx context.Context) {
 	}
 }
 
-func (c *Client) request(ctx context.Context) error {
+func (c *Client) sendRequest(ctx context.Context) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url, http.NoBody)
 	if err != nil {
 		return err
@@ -82,31 +83,32 @@ func (c *Client) request(ctx context.Context) error {
 	return err
 }
 
-func (c *Client) note(begun time.Time, err error) {
+// recordResult counts a request that began at begun. The first success after failures adds the outage to the downtime.
+func (c *Client) recordResult(begun time.Time, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.since.Requests++
+	c.outage.Requests++
 	if err != nil {
-		c.since.Failed++
-		c.since.LastError = err
-		if c.broken.IsZero() {
-			c.broken = c.last
+		c.outage.Failed++
+		c.outage.LastError = err
+		if c.downSince.IsZero() {
+			c.downSince = c.lastSuccess
 		}
 		return
 	}
-	if !c.broken.IsZero() {
-		c.since.Down += begun.Sub(c.broken)
-		c.broken = time.Time{}
+	if !c.downSince.IsZero() {
+		c.outage.Down += begun.Sub(c.downSince)
+		c.downSince = time.Time{}
 	}
-	c.last = begun
+	c.lastSuccess = begun
 }
 
-// Reset starts a new count and returns the old one.
+// Reset returns the counts since the previous Reset, and starts new counts.
 func (c *Client) Reset() Outage {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	o := c.since
-	c.since = Outage{}
+	o := c.outage
+	c.outage = Outage{}
 	return o
 }
 
@@ -116,12 +118,12 @@ func (c *Client) WaitServed(ctx context.Context) error {
 	return Poll(ctx, "a request to be served", func(context.Context) error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.last.After(begun) {
+		if c.lastSuccess.After(begun) {
 			return nil
 		}
-		if c.since.LastError == nil {
+		if c.outage.LastError == nil {
 			return errors.New("no answer yet")
 		}
-		return c.since.LastError
+		return c.outage.LastError
 	})
 }

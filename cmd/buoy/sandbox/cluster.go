@@ -36,12 +36,12 @@ type Options struct {
 	Priorities []int
 	// AssignLatency is how long the cloud takes to move the address.
 	AssignLatency time.Duration
-	// Log are the daemons' log settings, such as "level: debug"; "" for the usual ones.
+	// Log holds the daemons' log settings, such as "level: debug". If it is empty, the defaults apply.
 	Log string
 }
 
-// Cluster is the sandbox: one account in the fake cloud, the floating IP's stand-in and the nodes. Its
-// methods and those of its nodes are not safe for concurrent use, but those of Cloud and Client are.
+// Cluster is the sandbox: one account in the fake cloud, the proxy that stands in for the floating IP, and the nodes. The
+// methods of Cluster and Node are not safe for concurrent use. The methods of Cloud and Client are.
 type Cluster struct {
 	// Dir holds everything on disk; Close removes it.
 	Dir string
@@ -60,39 +60,44 @@ type Cluster struct {
 	cleanup []func() // Close runs them in reverse order
 }
 
-// New returns a cluster of which only the cloud, the servers and the address are running.
-// The error is ErrNoHAProxy if that program is missing.
+// New returns a cluster in which only the fake cloud, the servers and the proxy for the floating IP are running. The
+// error is ErrNoHAProxy if HAProxy is not installed.
 func New(ctx context.Context, o Options) (*Cluster, error) {
 	c := &Cluster{opts: o, haproxyPath: FindHAProxy()}
 	if c.haproxyPath == "" {
 		return nil, ErrNoHAProxy
 	}
-	if err := c.open(ctx); err != nil {
+	if err := c.setUp(ctx); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("sandbox: %w", err)
 	}
 	return c, nil
 }
 
-func (c *Cluster) open(ctx context.Context) (err error) {
-	// The path has to be short: that of a unix socket has 107 bytes at most.
-	if c.Dir, err = os.MkdirTemp("", "buoy-"); err != nil {
+// setUp creates the folder, the network, the fake cloud, the proxy and the nodes. After an error, Close removes what
+// exists so far.
+func (c *Cluster) setUp(ctx context.Context) (err error) {
+	// The path has to be short, because the path of a unix socket has 107 bytes at most.
+	c.Dir, err = os.MkdirTemp("", "buoy-")
+	if err != nil {
 		return err
 	}
 	c.onClose(func() { _ = os.RemoveAll(c.Dir) })
-	if c.net, err = newSubnet(ctx); err != nil {
+	c.net, err = newSubnet(ctx)
+	if err != nil {
 		return err
 	}
 	c.onClose(c.net.close)
 	if err := c.startCloud(); err != nil {
 		return err
 	}
-	service, err := c.serve(ctx, c.net.address(addressHost, c.net.webPort), c.toHolder())
+	service, err := c.serveHTTP(ctx, c.net.formatAddress(floatingIPHost, c.net.webPort), c.newHolderProxy())
 	if err != nil {
 		return err
 	}
 	c.URL = "http://" + service + "/"
-	if c.secret, err = peernet.GenerateSecret(); err != nil {
+	c.secret, err = peernet.GenerateSecret()
+	if err != nil {
 		return err
 	}
 	for _, priority := range c.opts.Priorities {
@@ -113,9 +118,9 @@ func (c *Cluster) Close() {
 	c.cleanup = nil
 }
 
-// serve starts an HTTP server that runs until Close, and returns its host:port.
-func (c *Cluster) serve(ctx context.Context, address string, handler http.Handler) (string, error) {
-	l, err := listen(ctx, address)
+// serveHTTP starts an HTTP server that runs until Close, and returns its host:port.
+func (c *Cluster) serveHTTP(ctx context.Context, address string, handler http.Handler) (string, error) {
+	l, err := listenTCP(ctx, address)
 	if err != nil {
 		return "", err
 	}
@@ -125,13 +130,13 @@ func (c *Cluster) serve(ctx context.Context, address string, handler http.Handle
 	return l.Addr().String(), nil
 }
 
-// toHolder stands in for the floating IP: it forwards each request to the HAProxy of the node that holds the address
-// according to the cloud.
-func (c *Cluster) toHolder() http.Handler {
+// newHolderProxy returns the proxy that stands in for the floating IP. It forwards each request to the HAProxy of the
+// node that holds the address according to the cloud.
+func (c *Cluster) newHolderProxy() http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
-			node := max(0, c.Cloud.Holder(Address)-firstDroplet) // nothing listens at the address of another machine
-			r.SetURL(&url.URL{Scheme: "http", Host: c.net.address(anchorHost+node, c.net.webPort)})
+			node := max(0, c.Cloud.Holder(Address)-firstDroplet) // If no node is the holder, nothing listens at the target.
+			r.SetURL(&url.URL{Scheme: "http", Host: c.net.formatAddress(anchorHost+node, c.net.webPort)})
 		},
 		Transport: &http.Transport{DisableKeepAlives: true},
 		ErrorLog:  log.New(io.Discard, "", 0),
@@ -142,12 +147,12 @@ func (c *Cluster) startCloud() (err error) {
 	c.Cloud = dotest.New(dotest.Options{Latency: dotest.Fixed(c.opts.AssignLatency)})
 	c.onClose(c.Cloud.Close)
 	c.Cloud.AddDroplet(dotest.Droplet{
-		ID: otherDroplet, Name: "stranger", Region: region, PrivateIPv4: netip.MustParseAddr(c.net.host(strangerHost)),
+		ID: otherDroplet, Name: "stranger", Region: region, PrivateIPv4: netip.MustParseAddr(c.net.formatIP(strangerHost)),
 	})
 	if err := c.Cloud.AddReservedIP(Address, region, 0); err != nil {
 		return err
 	}
-	c.api, err = c.Cloud.Start(c.net.address(cloudHost, 0))
+	c.api, err = c.Cloud.Start(c.net.formatAddress(cloudHost, 0))
 	return err
 }
 
@@ -194,7 +199,7 @@ func (c *Cluster) Form(ctx context.Context) error {
 	return nil
 }
 
-// Holder returns the name of the node that holds the address according to the cloud; "" if it is none.
+// Holder returns the name of the node that holds the address according to the cloud, or "" if no node holds it.
 func (c *Cluster) Holder() string {
 	droplet := c.Cloud.Holder(Address)
 	for _, n := range c.nodes {

@@ -14,8 +14,8 @@ import (
 // ErrNoHAProxy is returned by New if the haproxy program is missing.
 var ErrNoHAProxy = errors.New("haproxy is not installed; install it with: apt install haproxy")
 
-// FindHAProxy returns the path of the haproxy program; "" if there is none. It also searches Debian's folder for it,
-// which is not in a user's PATH.
+// FindHAProxy returns the path of the haproxy program, or "" if it is not installed. It also searches the sbin folders,
+// which are not in an ordinary user's PATH on Debian.
 func FindHAProxy() string {
 	for _, name := range []string{"haproxy", "/usr/sbin/haproxy", "/usr/local/sbin/haproxy"} {
 		if path, err := exec.LookPath(name); err == nil {
@@ -58,19 +58,20 @@ func (n *Node) StartHAProxy(ctx context.Context) (err error) {
 	}
 	path := filepath.Join(n.Dir, "haproxy.cfg")
 	anchor := fmt.Sprintf("%s:%d", n.Anchor, n.cluster.net.webPort)
-	conf := fmt.Sprintf(haproxyConfig, n.haproxySocket(), n.web, n.Name, n.Server.Address, anchor)
+	conf := fmt.Sprintf(haproxyConfig, n.haproxySocket(), n.frontendAddress, n.Name, n.Server.Address, anchor)
 	if err := os.WriteFile(path, []byte(conf), 0o600); err != nil {
 		return err
 	}
-	// -db: one process in the foreground.
-	if n.HAProxy, err = startProcess(n.haproxyLog(), n.cluster.haproxyPath, "-db", "-f", path); err != nil {
+	// With -db, HAProxy runs as one process in the foreground.
+	n.HAProxy, err = startProcess(n.haproxyLog(), n.cluster.haproxyPath, "-db", "-f", path)
+	if err != nil {
 		return err
 	}
 	return Poll(ctx, "HAProxy of "+n.Name+" to listen", func(ctx context.Context) error {
 		if !n.HAProxy.Running() {
 			return permanentError{fmt.Errorf("it ended; see %s", n.haproxyLog())}
 		}
-		return network.Connect(ctx, n.web)
+		return network.Connect(ctx, n.frontendAddress)
 	})
 }
 

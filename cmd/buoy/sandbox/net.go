@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	lockPort = 7399 // never served: it reserves the network for one Cluster
+	lockPort = 7399 // A listener on this port reserves the network for one Cluster.
 
-	// The last bytes of the addresses. Those of the nodes are 1 to 9.
-	anchorHost   = 10  // plus the node's number: its anchor address
-	addressHost  = 100 // the floating IP's stand-in
-	strangerHost = 199 // a machine outside the cluster, where nothing listens
-	cloudHost    = 200 // the cloud and the servers
+	// The last bytes of the addresses. The nodes have 1 to 9.
+	anchorHost     = 10  // A node's anchor address ends in this plus the node's number.
+	floatingIPHost = 100 // the floating IP's stand-in
+	strangerHost   = 199 // a machine outside the cluster, where nothing listens
+	cloudHost      = 200 // the cloud and the servers
 )
 
 // subnet is a loopback /24 that no other Cluster uses, and the ports that are the same on each of its addresses. A
@@ -27,7 +27,7 @@ type subnet struct {
 	memberPort, publicPort, webPort int
 }
 
-// newSubnet returns a free network. It prefers the usual ports, and always stays below the ephemeral ones
+// newSubnet returns a free network. It prefers the usual ports, and always stays below the ephemeral ports
 // (net.ipv4.ip_local_port_range), which an outgoing connection could take during a restart.
 func newSubnet(ctx context.Context) (*subnet, error) {
 	var failures error
@@ -47,14 +47,15 @@ func newSubnet(ctx context.Context) (*subnet, error) {
 	return nil, fmt.Errorf("reserve a loopback network: %w", failures)
 }
 
-// reserve locks the network and checks its ports. Only a listener on 0.0.0.0 is likely to be in the way, and that
-// occupies the port on all hosts.
+// reserve locks the network, and returns an error if one of its ports is taken. Trying one address is enough: only a
+// listener on 0.0.0.0 is likely to be in the way, and it occupies the port on all addresses.
 func (n *subnet) reserve(ctx context.Context) (err error) {
-	if n.lock, err = listen(ctx, n.address(cloudHost, lockPort)); err != nil {
+	n.lock, err = listenTCP(ctx, n.formatAddress(cloudHost, lockPort))
+	if err != nil {
 		return err
 	}
 	for _, port := range []int{n.memberPort, n.publicPort, n.webPort} {
-		l, err := listen(ctx, n.address(cloudHost, port))
+		l, err := listenTCP(ctx, n.formatAddress(cloudHost, port))
 		if err != nil {
 			return errors.Join(err, n.lock.Close())
 		}
@@ -63,12 +64,14 @@ func (n *subnet) reserve(ctx context.Context) (err error) {
 	return nil
 }
 
-func listen(ctx context.Context, address string) (net.Listener, error) {
+func listenTCP(ctx context.Context, address string) (net.Listener, error) {
 	return new(net.ListenConfig).Listen(ctx, "tcp", address)
 }
 
-func (n *subnet) host(last int) string { return fmt.Sprintf("%s%d", n.prefix, last) }
+func (n *subnet) formatIP(last int) string { return fmt.Sprintf("%s%d", n.prefix, last) }
 
-func (n *subnet) address(host, port int) string { return fmt.Sprintf("%s%d:%d", n.prefix, host, port) }
+func (n *subnet) formatAddress(host, port int) string {
+	return fmt.Sprintf("%s%d:%d", n.prefix, host, port)
+}
 
 func (n *subnet) close() { n.lock.Close() }

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	firstDroplet = 100 // plus a node's number: its droplet's ID
+	firstDroplet = 100 // A node's droplet ID is this plus the node's number.
 	otherDroplet = 199 // a machine outside the cluster
 )
 
@@ -30,7 +30,7 @@ type Node struct {
 	// Name is lb1, lb2 and so on. Droplet is the ID in the cloud.
 	Name    string
 	Droplet int
-	// Binary is the buoy program that it runs from its next start on.
+	// Binary is the buoy program that the node runs from its next start on.
 	Binary string
 	// Dir holds the node's configuration, keys, data and logs.
 	Dir string
@@ -39,22 +39,22 @@ type Node struct {
 	HTTPAddress string
 	// Anchor is the address to which the cloud delivers the floating IP's packets. HAProxy listens there, too.
 	Anchor string
-	// HAProxy and Daemon are the last processes that StartHAProxy and StartDaemon started; nil at first.
+	// HAProxy and Daemon are the last processes that StartHAProxy and StartDaemon started. They are nil at first.
 	HAProxy, Daemon *Process
 	// Server is the application behind this node's HAProxy.
 	Server *Server
-	// Settings are those that WriteConfig last wrote.
+	// Settings are the settings that WriteConfig last wrote.
 	Settings Settings
 	// Stderr, if not nil, receives the daemon's log instead of LogFile.
 	Stderr *os.File
 	// KilledAt are the times at which KillDaemon ended the daemon.
 	KilledAt []time.Time
 
-	cluster  *Cluster
-	web      string // HAProxy's frontend
-	bridge   *Process
-	metadata *dotest.Endpoint
-	local    *api.Local
+	cluster         *Cluster
+	frontendAddress string // host:port of HAProxy's frontend
+	bridge          *Process
+	metadata        *dotest.Endpoint
+	local           *api.Local
 }
 
 // Settings are the configuration keys that differ between the steps of a test.
@@ -62,7 +62,7 @@ type Settings struct {
 	Priority  int
 	NoPreempt bool
 	Timing    string // lan if empty
-	// Peers are the addresses of the nodes with which this one forms a cluster by itself, without init and join.
+	// Peers are the addresses of the nodes with which this node forms a cluster by itself, without init and join.
 	Peers []string
 }
 
@@ -70,26 +70,28 @@ type Settings struct {
 func (c *Cluster) AddNode(priority int) (_ *Node, err error) {
 	number := len(c.nodes) + 1
 	n := &Node{
-		Name:        fmt.Sprintf("lb%d", number),
-		Droplet:     firstDroplet + number,
-		Address:     c.net.address(number, c.net.memberPort),
-		HTTPAddress: c.net.address(number, c.net.publicPort),
-		Anchor:      c.net.host(anchorHost + number),
-		Binary:      c.opts.Binary,
-		cluster:     c,
-		web:         c.net.address(number, c.net.webPort),
+		Name:            fmt.Sprintf("lb%d", number),
+		Droplet:         firstDroplet + number,
+		Address:         c.net.formatAddress(number, c.net.memberPort),
+		HTTPAddress:     c.net.formatAddress(number, c.net.publicPort),
+		Anchor:          c.net.formatIP(anchorHost + number),
+		Binary:          c.opts.Binary,
+		cluster:         c,
+		frontendAddress: c.net.formatAddress(number, c.net.webPort),
 	}
 	n.Dir = filepath.Join(c.Dir, n.Name)
 	n.local = api.NewLocal(n.Socket())
 	c.Cloud.AddDroplet(dotest.Droplet{
 		ID: n.Droplet, Name: n.Name, Region: region,
-		PrivateIPv4: netip.MustParseAddr(c.net.host(number)), AnchorIPv4: netip.MustParseAddr(n.Anchor),
+		PrivateIPv4: netip.MustParseAddr(c.net.formatIP(number)), AnchorIPv4: netip.MustParseAddr(n.Anchor),
 	})
 	n.RestoreToken()
-	if n.Server, err = c.NewServer(); err != nil {
+	n.Server, err = c.NewServer()
+	if err != nil {
 		return nil, err
 	}
-	if n.metadata, err = c.Cloud.StartMetadata(n.Droplet, c.net.address(cloudHost, 0)); err != nil {
+	n.metadata, err = c.Cloud.StartMetadata(n.Droplet, c.net.formatAddress(cloudHost, 0))
+	if err != nil {
 		return nil, err
 	}
 	err = errors.Join(
@@ -109,7 +111,7 @@ func (c *Cluster) AddNode(priority int) (_ *Node, err error) {
 	return n, nil
 }
 
-// token returns the node's own token, which can be revoked without the others.
+// token returns the node's own API token. Each node has its own, so that a test can revoke the token of a single node.
 func (n *Node) token() string { return "dop_v1_sandbox_" + n.Name }
 
 // RevokeToken makes the cloud refuse the node's token until RestoreToken.
@@ -162,7 +164,7 @@ func (n *Node) WriteConfig(s Settings) error {
 		Expect                                       int
 	}{
 		Node: n, IP: Address.String(), API: n.cluster.api.URL,
-		HAProxySocket: n.haproxySocket(), Monitor: "http://" + n.web + "/buoy-health",
+		HAProxySocket: n.haproxySocket(), Monitor: "http://" + n.frontendAddress + "/buoy-health",
 		Log: n.cluster.opts.Log, Verify: VerifyInterval.String(),
 		Expect: 1 + len(s.Peers),
 	})
@@ -219,7 +221,7 @@ func (n *Node) Status(ctx context.Context) (view.Status, error) { return n.local
 // standard error.
 func (n *Node) Buoy(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, n.Binary, append([]string{"--config", n.ConfigFile()}, args...)...)
-	cmd.Env, cmd.SysProcAttr = environment(), &syscall.SysProcAttr{Setpgid: true}
+	cmd.Env, cmd.SysProcAttr = filterEnvironment(), &syscall.SysProcAttr{Setpgid: true}
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -229,7 +231,7 @@ func (n *Node) Buoy(ctx context.Context, args ...string) (string, error) {
 	return string(out), nil
 }
 
-// LogTail returns the last lines of the daemon's log; "" if it has never run.
+// LogTail returns the last lines of the daemon's log, or "" if the daemon has never run.
 func (n *Node) LogTail(lines int) string {
 	text, err := os.ReadFile(n.LogFile())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

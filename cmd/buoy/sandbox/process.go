@@ -11,7 +11,7 @@ import (
 	"syscall"
 )
 
-// Process is a child process that cannot outlive this one. A nil Process counts as ended.
+// Process is a child process that cannot outlive its parent. A nil Process counts as ended.
 type Process struct {
 	cmd  *exec.Cmd
 	done chan struct{} // closed once the child has been reaped
@@ -31,12 +31,12 @@ func startProcess(logPath, name string, args ...string) (*Process, error) {
 func startLoggingTo(log *os.File, name string, args ...string) (*Process, error) {
 	// No context ends the child: that is up to the caller, or to the end of this process.
 	cmd := exec.CommandContext(context.Background(), name, args...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, environment()
+	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, filterEnvironment()
 	return StartProcess(cmd, nil)
 }
 
-// environment returns that of this process without buoy's variables, which may name a real daemon.
-func environment() []string {
+// filterEnvironment returns the environment of this process without buoy's variables, which may name a real daemon.
+func filterEnvironment() []string {
 	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "BUOY_") })
 }
 
@@ -47,16 +47,16 @@ func StartProcess(cmd *exec.Cmd, prepare func() error) (*Process, error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	p := &Process{cmd: cmd, done: make(chan struct{})}
 	started := make(chan error, 1)
-	go p.own(prepare, started)
+	go p.startAndWait(prepare, started)
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("start %s: %w", cmd.Path, err)
 	}
 	return p, nil
 }
 
-// own starts the child and waits for it on one locked thread: the kernel sends the parent-death signal when the thread
-// ends that forked, not the process (golang/go#27505).
-func (p *Process) own(prepare func() error, started chan<- error) {
+// startAndWait starts the child and waits for it on one locked thread. The kernel sends the parent-death signal when the
+// thread that forked ends, not when the process ends (golang/go#27505).
+func (p *Process) startAndWait(prepare func() error, started chan<- error) {
 	runtime.LockOSThread()
 	defer close(p.done)
 	if prepare == nil {
@@ -68,7 +68,7 @@ func (p *Process) own(prepare func() error, started chan<- error) {
 	err := p.cmd.Start()
 	started <- err
 	if err == nil {
-		_ = p.cmd.Wait() // how it ended is in its log
+		_ = p.cmd.Wait() // The child's log shows how it ended.
 	}
 }
 
@@ -91,7 +91,7 @@ func (p *Process) Running() bool {
 // Signal sends sig, unless the process has ended.
 func (p *Process) Signal(sig os.Signal) {
 	if p.Running() {
-		_ = p.cmd.Process.Signal(sig) // fails only if it has just ended
+		_ = p.cmd.Process.Signal(sig) // This fails only if the process has just ended.
 	}
 }
 

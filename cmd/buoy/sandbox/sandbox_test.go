@@ -36,14 +36,14 @@ func TestClientCountsOutages(t *testing.T) {
 		{80, nil},
 		{90, down}, // the last one has not ended
 	} {
-		client.note(at(r.ms), r.err)
+		client.recordResult(at(r.ms), r.err)
 	}
 	got := client.Reset()
 	want := Outage{Requests: 10, Failed: 5, Down: 50 * time.Millisecond, LastError: down}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	client.note(at(120), nil)
+	client.recordResult(at(120), nil)
 	if got := client.Reset(); got != (Outage{Requests: 1, Down: 40 * time.Millisecond}) {
 		t.Errorf("after the reset: %+v, want the rest of the outage", got)
 	}
@@ -124,7 +124,7 @@ func TestClusterServesThroughTheHolder(t *testing.T) {
 			if _, err := os.Stat(w.Dir); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("%s is left: %v", w.Dir, err)
 			}
-			if conn, err := net.Dial("tcp", w.Node("lb1").web); err == nil {
+			if conn, err := net.Dial("tcp", w.Node("lb1").frontendAddress); err == nil {
 				conn.Close()
 				t.Error("HAProxy is left running")
 			}

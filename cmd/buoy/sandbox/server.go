@@ -19,7 +19,7 @@ type Server struct {
 // NewServer starts a server that answers every request with status 200. Close stops it.
 func (c *Cluster) NewServer() (*Server, error) {
 	s := &Server{
-		Address: c.net.address(cloudHost, 0),
+		Address: c.net.formatAddress(cloudHost, 0),
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "hello from the backend\n") }),
 	}
 	c.onClose(s.Stop)
@@ -31,13 +31,13 @@ func (s *Server) Start(ctx context.Context) error {
 	if s.http != nil {
 		return nil
 	}
-	l, err := listen(ctx, s.Address)
+	l, err := listenTCP(ctx, s.Address)
 	if err != nil {
 		return err
 	}
 	server := &http.Server{Handler: s.Handler, ReadHeaderTimeout: time.Second}
 	s.Address, s.http = l.Addr().String(), server
-	go func() { _ = server.Serve(l) }() // until Stop
+	go func() { _ = server.Serve(l) }() // Serve returns when Stop closes the server.
 	return nil
 }
 
