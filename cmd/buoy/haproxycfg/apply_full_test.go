@@ -25,10 +25,10 @@ func TestApplyUndoes(t *testing.T) {
 			s.Limit = time.Second
 			signal := s.Reload
 			s.Reload = func(ctx context.Context) error { // and wait until HAProxy has read the new file
-				old := s.workers()
+				old := s.listWorkers()
 				err := signal(ctx)
 				eventually(t, func() bool {
-					return slices.ContainsFunc(s.workers(), func(pid string) bool { return !slices.Contains(old, pid) })
+					return slices.ContainsFunc(s.listWorkers(), func(pid string) bool { return !slices.Contains(old, pid) })
 				})
 				s.Reload = signal
 				return err
@@ -83,9 +83,9 @@ func TestApplyContinues(t *testing.T) {
 				t.Parallel()
 				s := start(t, www)
 				p := s.Propose(s.host)
-				c := s.change()
+				c := s.newFileChange()
 				for _, step := range []func() error{
-					func() error { return c.write(p.text()) },
+					func() error { return c.writeNewFile(p.renderFile()) },
 					c.install,
 					func() error { return s.Reload(t.Context()) },
 				}[:steps] {
@@ -109,7 +109,7 @@ func TestApplyContinues(t *testing.T) {
 					}
 					return
 				}
-				if err != nil || !bytes.Equal(s.file(t, "haproxy.cfg"), []byte(p.text())) {
+				if err != nil || !bytes.Equal(s.file(t, "haproxy.cfg"), []byte(p.renderFile())) {
 					t.Errorf("error %v, or another file than planned", err)
 				}
 				s.wantFiles(t, "haproxy.cfg", "haproxy.cfg.before-buoy")

@@ -12,28 +12,28 @@ import (
 // bind is a TCP address of a bind line.
 type bind struct {
 	line
-	in          *section
-	addr        netip.Addr // the unspecified one: all; the zero one: unknown, such as a variable
-	first, last int        // ports; 0: unknown
-	variable    bool       // an environment variable has the address
+	section             *section
+	addr                netip.Addr // unspecified for all addresses; invalid if it is unknown, as with a host name
+	firstPort, lastPort int        // both 0 if the port is unknown
+	fromVariable        bool       // whether the address comes from an environment variable
 }
 
 var hostPorts = regexp.MustCompile(`^(.*):(\d{1,5})(?:-(\d{1,5}))?$`)
 
-// readBinds returns the TCP addresses of a section in this network namespace.
+// readBinds returns the TCP addresses of the section's bind lines, except those for another network namespace.
 func (s *section) readBinds() (all []bind) {
-	for _, l := range s.own("bind") {
-		if l.has("namespace") {
+	for _, l := range s.findLines("bind") {
+		if l.hasOption("namespace") {
 			continue
 		}
-		address := l.word(1)
+		address := l.wordAt(1)
 		variable := strings.Contains(address, "$")
 		if variable {
-			address = os.Expand(address, s.in.variable)
+			address = os.Expand(address, s.file.lookupVariable)
 		}
 		for text := range strings.SplitSeq(address, ",") {
 			if b, ok := parseBind(text); ok {
-				b.line, b.in, b.variable = l, s, variable
+				b.line, b.section, b.fromVariable = l, s, variable
 				all = append(all, b)
 			}
 		}
@@ -41,7 +41,7 @@ func (s *section) readBinds() (all []bind) {
 	return all
 }
 
-// parseBind reads one address. ok is false if it is not for TCP.
+// parseBind parses one address of a bind line. ok is false if the address is not for TCP.
 func parseBind(text string) (b bind, ok bool) {
 	family, rest, typed := strings.Cut(text, "@")
 	if !typed {
@@ -54,12 +54,12 @@ func parseBind(text string) (b bind, ok bool) {
 	if m == nil {
 		return b, true
 	}
-	b.first, _ = strconv.Atoi(m[2]) // digits
-	b.last, _ = strconv.Atoi(m[3])  // may be empty
-	b.last = max(b.first, b.last)
+	b.firstPort, _ = strconv.Atoi(m[2]) // The pattern has matched only digits.
+	b.lastPort, _ = strconv.Atoi(m[3])  // Without a range, the text is empty and gives 0.
+	b.lastPort = max(b.firstPort, b.lastPort)
 	switch host := strings.Trim(m[1], "[]"); {
 	case host != "" && host != "*":
-		b.addr, _ = netip.ParseAddr(host) // not an address: unknown
+		b.addr, _ = netip.ParseAddr(host) // A host name gives the invalid Addr, which means unknown.
 		b.addr = b.addr.Unmap()
 	case strings.HasSuffix(family, "6"):
 		b.addr = netip.IPv6Unspecified()
@@ -69,33 +69,41 @@ func parseBind(text string) (b bind, ok bool) {
 	return b, true
 }
 
-// all reports whether the bind is for all addresses of the family of ip.
-func (b bind) all(ip netip.Addr) bool {
-	return b.addr.IsUnspecified() && !b.has("interface") && (b.addr.Is4() == ip.Is4() || b.addr.Is6() && !b.has("v6only"))
+// isWildcardFor reports whether the bind listens at all addresses of the family of ip.
+func (b bind) isWildcardFor(ip netip.Addr) bool {
+	return b.addr.IsUnspecified() && !b.hasOption("interface") && (b.addr.Is4() == ip.Is4() || b.addr.Is6() && !b.hasOption("v6only"))
 }
 
-// plain reports whether a client may speak HTTP/1 there at once.
-func (b bind) plain() bool { return !b.has("ssl") && !b.has("accept-proxy") && !b.has("proto") }
-
-// open reports whether that holds, or only TLS without a certificate and a name is needed.
-func (b bind) open() bool {
-	return b.plain() || b.has("ssl") && !b.has("accept-proxy") && !b.has("proto") && !b.has("required") && !b.has("strict-sni")
+// acceptsPlainHTTP reports whether a client can send HTTP/1 to the bind, without TLS or a PROXY header.
+func (b bind) acceptsPlainHTTP() bool {
+	return !b.hasOption("ssl") && !b.hasOption("accept-proxy") && !b.hasOption("proto")
 }
 
-// indexBinds lets at find these binds.
+// acceptsAnonymousHTTP reports whether a client can send HTTP/1 to the bind, in plain text or over TLS, without a client
+// certificate, a server name or a PROXY header.
+func (b bind) acceptsAnonymousHTTP() bool {
+	if b.acceptsPlainHTTP() {
+		return true
+	}
+	obstacles := []string{"accept-proxy", "proto", "required", "strict-sni"}
+	return b.hasOption("ssl") && !slices.ContainsFunc(obstacles, b.hasOption)
+}
+
+// indexBinds adds the binds to the indexes that findBinds searches.
 func (f *file) indexBinds(binds []bind) {
 	for _, b := range binds {
-		if b.first < b.last {
+		if b.firstPort < b.lastPort {
 			f.rangedBinds = append(f.rangedBinds, b)
 			continue
 		}
-		at := netip.AddrPortFrom(b.addr, uint16(b.first))
+		at := netip.AddrPortFrom(b.addr, uint16(b.firstPort))
 		f.byAddress[at] = append(f.byAddress[at], b)
 	}
 }
 
-// at returns the binds that get connections to this address: those for it alone, or else those for all addresses.
-func (f *file) at(ip netip.Addr, port int) []bind {
+// findBinds returns the binds that get connections to ip and port: the binds for exactly this address or, if there are none,
+// the wildcard binds.
+func (f *file) findBinds(ip netip.Addr, port int) []bind {
 	candidates := [][]bind{f.rangedBinds}
 	for _, a := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
 		if a != ip {
@@ -106,10 +114,11 @@ func (f *file) at(ip netip.Addr, port int) []bind {
 	for _, binds := range append(candidates, f.byAddress[netip.AddrPortFrom(ip, uint16(port))]) {
 		for _, b := range binds {
 			switch {
-			case port < b.first || port > b.last:
+			case port < b.firstPort || port > b.lastPort:
+				continue
 			case b.addr == ip:
 				exact = append(exact, b)
-			case b.all(ip):
+			case b.isWildcardFor(ip):
 				all = append(all, b)
 			}
 		}
@@ -120,22 +129,23 @@ func (f *file) at(ip netip.Addr, port int) []bind {
 	return all
 }
 
-// elsewhere returns the words of the bind line for another address, with the options that fit.
-func (b bind) elsewhere(ip netip.Addr) string {
-	at := netip.AddrPortFrom(ip, uint16(b.first)).String()
-	if b.last > b.first {
-		at += "-" + strconv.Itoa(b.last)
+// formatForAddress returns a copy of the bind line that listens at ip instead.
+func (b bind) formatForAddress(ip netip.Addr) string {
+	at := netip.AddrPortFrom(ip, uint16(b.firstPort)).String()
+	if b.lastPort > b.firstPort {
+		at += "-" + strconv.Itoa(b.lastPort)
 	}
-	return strings.Join(append([]string{"bind", at}, b.options()...), " ")
+	return strings.Join(append([]string{"bind", at}, b.copyableOptions()...), " ")
 }
 
-// options returns the options of the bind line that another address can have, as the file spells them.
-func (b bind) options() (all []string) {
+// copyableOptions returns the options of the bind line that also apply to another address, as the file spells them.
+func (b bind) copyableOptions() (all []string) {
 	for i := 2; i < len(b.words); i++ {
 		switch w := b.words[i]; w.text {
 		case "name", "id", "interface":
-			i++
+			i++ // The option's value is left out too.
 		case "v4v6", "v6only", "transparent":
+		// These options describe the original address.
 		default:
 			all = append(all, w.raw)
 		}

@@ -9,33 +9,34 @@ import (
 // signature ends each expect-proxy line that setup writes, so that a later run may replace it.
 const signature = "# buoy setup --bridge"
 
-// BridgeState says how the file serves the bridge on this machine as it is, before the lines of the Plan are added. A Plan may
-// have lines although nothing is wrong here: those make the file right on the other balancers too.
+// BridgeState says how well the file serves the bridge on this machine, before the lines of the Plan are added. A Plan may
+// have lines although nothing is wrong on this machine: these lines make a copy of the file right for the other balancers.
 type BridgeState struct {
-	Begun       bool         // the file has a line for the PROXY protocol from other balancers
-	LacksBind   bool         // a port is not open at the private address
-	LacksHeader bool         // a frontend certainly does not expect the PROXY protocol from each other balancer
-	Strangers   []netip.Addr // the lines of setup let these addresses send the PROXY protocol, and they are no balancers
+	Begun       bool // the file has a line for the PROXY protocol from other balancers
+	LacksBind   bool // a port is not open at the private address
+	LacksHeader bool // a frontend certainly does not expect the PROXY protocol from each other balancer
+	// addresses that setup's lines allow to send the PROXY protocol, but that are not balancers
+	Strangers []netip.Addr
 }
 
-// ProposeBridge returns the lines that let the balancers relay clients to each other, and the rules that would judge these
-// clients wrongly. balancers are the private addresses of all.
+// ProposeBridge returns the lines that let the balancers relay clients to each other, and the rules that would take relayed
+// clients for the balancer. balancers are the private addresses of all balancers.
 //
 // The lines are the same on every balancer, so that the file can be copied. They name the balancers, because HAProxy has no
 // other safe way to know them: it does not start if a file of addresses is missing, and it forgets at each reload what its
 // socket has told it.
 func (r *Running) ProposeBridge(h Host, balancers []netip.Addr) Plan {
-	p := r.plan()
-	sites := p.file.reached(h)
-	p.Ports = ports(sites)
+	p := r.newPlan()
+	sites := p.file.findClientBinds(h)
+	p.Ports = listPorts(sites)
 	if len(sites) == 0 {
-		p.refuse("no frontend serves clients")
+		p.leaveToOperator("no frontend serves clients")
 		return *p
 	}
 	all := append(slices.Clone(balancers), h.Private)
 	slices.SortFunc(all, netip.Addr.Compare)
 	all = slices.Compact(all)
-	others := without(all, h.Private)
+	others := excludeAddr(all, h.Private)
 
 	p.addBinds(sites, []netip.Addr{h.Private})
 	p.Bridge.LacksBind = len(p.Added) > 0
@@ -44,20 +45,20 @@ func (r *Running) ProposeBridge(h Host, balancers []netip.Addr) Plan {
 	}
 	var done []*section
 	for _, b := range sites {
-		if slices.Contains(done, b.in) {
+		if slices.Contains(done, b.section) {
 			continue
 		}
-		done = append(done, b.in)
-		p.expectProxy(b.in, all, h.Private)
+		done = append(done, b.section)
+		p.addExpectProxyLines(b.section, all, h.Private)
 		if len(others) > 0 {
-			p.correctRules(b.in, others)
+			p.correctRules(b.section, others)
 		}
 	}
 	p.finish()
 	return *p
 }
 
-func without(all []netip.Addr, one netip.Addr) []netip.Addr {
+func excludeAddr(all []netip.Addr, one netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(all), func(ip netip.Addr) bool { return ip == one })
 }
 
@@ -65,13 +66,13 @@ func without(all []netip.Addr, one netip.Addr) []netip.Addr {
 // machine.
 func (f *file) canBeCopied() bool {
 	return !slices.ContainsFunc(f.sections, func(s *section) bool {
-		return slices.ContainsFunc(s.binds, func(b bind) bool { return b.addr.IsPrivate() && !b.has("transparent") })
+		return slices.ContainsFunc(s.binds, func(b bind) bool { return b.addr.IsPrivate() && !b.hasOption("transparent") })
 	})
 }
 
-// reached returns the binds where clients of the floating IPs arrive, those for statistics included. An address that is not
-// known counts if the section serves a site.
-func (f *file) reached(h Host) (found []bind) {
+// findClientBinds returns the binds at which clients of the floating IPs arrive, including binds for statistics. A bind with
+// an unknown address counts if its section serves a site.
+func (f *file) findClientBinds(h Host) (found []bind) {
 	for _, s := range f.sections {
 		for _, b := range s.binds {
 			if b.addr.IsUnspecified() || slices.Contains(h.LocalAddrs, b.addr) || !b.addr.IsValid() && f.hasSite(s) {
@@ -82,38 +83,38 @@ func (f *file) reached(h Host) (found []bind) {
 	return found
 }
 
-// expectProxy gives s a line for each balancer, which expects the PROXY protocol there from the other ones. A single line for
-// all would also expect it from the programs of the machine itself. The lines replace those that setup has written for other
-// members. Where the operator's own lines do the job, setup adds none.
-func (p *Plan) expectProxy(s *section, all []netip.Addr, private netip.Addr) {
+// addExpectProxyLines adds a line to s for each balancer, which expects the PROXY protocol at that balancer's address from
+// the other balancers. A single line for all would also expect it from programs on the machine itself. The lines replace the
+// lines that setup has written for an earlier set of members. If the operator's own lines are sufficient, nothing is added.
+func (p *Plan) addExpectProxyLines(s *section, all []netip.Addr, private netip.Addr) {
 	var signed, byHand []line
-	for _, l := range s.own("tcp-request", "connection", "expect-proxy", "layer4") {
-		if strings.HasSuffix(strings.TrimSpace(p.file.lines[l.at]), signature) {
+	for _, l := range s.findLines("tcp-request", "connection", "expect-proxy", "layer4") {
+		if strings.HasSuffix(strings.TrimSpace(p.file.lines[l.index]), signature) {
 			signed = append(signed, l)
 		} else {
 			byHand = append(byHand, l)
 		}
 	}
-	others := without(all, private)
-	expected := s.expectsFrom(slices.Concat(signed, byHand), others, private)
+	others := excludeAddr(all, private)
+	expected := s.expectsProxyFrom(slices.Concat(signed, byHand), others, private)
 	p.Bridge.Begun = p.Bridge.Begun || len(signed)+len(byHand) > 0
-	p.Bridge.LacksHeader = p.Bridge.LacksHeader || !expected && !s.mayExpectOtherwise(byHand)
+	p.Bridge.LacksHeader = p.Bridge.LacksHeader || !expected && !s.mayExpectProxyOtherwise(byHand)
 	p.noteStrangers(s, signed, all, private)
 	if expected && len(signed) == 0 {
 		return
 	}
 
-	after := s.before("tcp-request")
+	after := s.findInsertionPoint("tcp-request")
 	if len(signed) > 0 {
 		after = signed[len(signed)-1]
 	}
 	var missing []string
 	for _, to := range all {
-		from := without(all, to)
-		if i := slices.IndexFunc(signed, func(l line) bool { return s.isExactly(l, from, to) }); i >= 0 {
+		from := excludeAddr(all, to)
+		if i := slices.IndexFunc(signed, func(l line) bool { return s.matchesExactly(l, from, to) }); i >= 0 {
 			signed = slices.Delete(signed, i, i+1)
 		} else if len(from) > 0 {
-			missing = append(missing, "tcp-request connection expect-proxy layer4 if { src "+list(from)+" } { dst "+to.String()+" } "+signature)
+			missing = append(missing, "tcp-request connection expect-proxy layer4 if { src "+formatAddrs(from)+" } { dst "+to.String()+" } "+signature)
 		}
 	}
 	for _, outdated := range signed {
@@ -121,41 +122,46 @@ func (p *Plan) expectProxy(s *section, all []netip.Addr, private netip.Addr) {
 		if len(missing) > 0 {
 			text, missing = missing[0], missing[1:]
 		}
-		old := strings.TrimSpace(p.file.lines[outdated.at])
-		p.Added = append(p.Added, Line{Section: s.title(), Text: text, Old: old, after: outdated.at, indent: p.file.indent(outdated.at)})
+		old := strings.TrimSpace(p.file.lines[outdated.index])
+		p.Added = append(p.Added, Line{
+			Section: s.formatTitle(), Text: text, Old: old,
+			after: outdated.index, indent: p.file.indentOf(outdated.index),
+		})
 	}
 	for _, text := range missing {
-		p.add(s, after, text)
+		p.addLine(s, after, text)
 	}
 }
 
-// expectsFrom reports whether the lines together expect the PROXY protocol from each of the others at the address private.
-func (s *section) expectsFrom(lines []line, others []netip.Addr, private netip.Addr) bool {
+// expectsProxyFrom reports whether the lines together expect the PROXY protocol from each of the other balancers at the
+// address private.
+func (s *section) expectsProxyFrom(lines []line, others []netip.Addr, private netip.Addr) bool {
 	var from []netip.Prefix
 	for _, l := range lines {
 		if s.appliesAt(l, private) {
-			from = append(from, s.sources(l)...)
+			from = append(from, s.sourceNetworks(l)...)
 		}
 	}
-	return covers(from, others)
+	return containsAll(from, others)
 }
 
-// mayExpectOtherwise reports whether s may expect the PROXY protocol in a way that this package cannot follow: by a list in a
+// mayExpectProxyOtherwise reports whether s may expect the PROXY protocol in a way that this package cannot follow: by a list in a
 // file, by its defaults, or by a bind line.
-func (s *section) mayExpectOtherwise(byHand []line) bool {
+func (s *section) mayExpectProxyOtherwise(byHand []line) bool {
 	for in := s.defaults; in != nil; in = in.defaults {
-		if in.own("tcp-request", "connection", "expect-proxy") != nil {
+		if in.findLines("tcp-request", "connection", "expect-proxy") != nil {
 			return true
 		}
 	}
-	return slices.ContainsFunc(byHand, func(l line) bool { return len(s.sources(l)) == 0 }) ||
-		slices.ContainsFunc(s.binds, func(b bind) bool { return b.has("accept-proxy") })
+	return slices.ContainsFunc(byHand, func(l line) bool { return len(s.sourceNetworks(l)) == 0 }) ||
+		slices.ContainsFunc(s.binds, func(b bind) bool { return b.hasOption("accept-proxy") })
 }
 
-// noteStrangers records who may send the PROXY protocol to this machine by the signed lines, and is none of all balancers.
+// noteStrangers records the addresses that the signed lines allow to send the PROXY protocol to this machine, but that are
+// not balancers.
 func (p *Plan) noteStrangers(s *section, signed []line, all []netip.Addr, private netip.Addr) {
 	for _, l := range signed {
-		for _, from := range s.sources(l) {
+		for _, from := range s.sourceNetworks(l) {
 			if s.appliesAt(l, private) && !slices.Contains(all, from.Addr()) && !slices.Contains(p.Bridge.Strangers, from.Addr()) {
 				p.Bridge.Strangers = append(p.Bridge.Strangers, from.Addr())
 			}
@@ -163,20 +169,20 @@ func (p *Plan) noteStrangers(s *section, signed []line, all []netip.Addr, privat
 	}
 }
 
-// isExactly reports whether the rule l is for connections from these addresses to the address to, and for no others.
-func (s *section) isExactly(l line, from []netip.Addr, to netip.Addr) bool {
-	sources, destinations := s.sources(l), s.networks(l, "dst")
-	return len(sources) == len(from) && covers(sources, from) && len(destinations) == 1 && destinations[0].Addr() == to
+// matchesExactly reports whether the rule l is for connections from these addresses to the address to, and for no others.
+func (s *section) matchesExactly(l line, from []netip.Addr, to netip.Addr) bool {
+	sources, destinations := s.sourceNetworks(l), s.findNetworks(l, "dst")
+	return len(sources) == len(from) && containsAll(sources, from) && len(destinations) == 1 && destinations[0].Addr() == to
 }
 
 // appliesAt reports whether the rule l is for connections to ip.
 func (s *section) appliesAt(l line, ip netip.Addr) bool {
-	destinations := s.networks(l, "dst")
-	return len(destinations) == 0 || covers(destinations, []netip.Addr{ip})
+	destinations := s.findNetworks(l, "dst")
+	return len(destinations) == 0 || containsAll(destinations, []netip.Addr{ip})
 }
 
-// list returns the addresses as the values of a condition.
-func list(ips []netip.Addr) string {
+// formatAddrs returns the addresses separated by spaces, as the values of an HAProxy condition.
+func formatAddrs(ips []netip.Addr) string {
 	var all []string
 	for _, ip := range ips {
 		all = append(all, ip.String())
@@ -184,20 +190,21 @@ func list(ips []netip.Addr) string {
 	return strings.Join(all, " ")
 }
 
-// sources returns the networks for which the tcp-request rule l is, also those of a named acl.
-func (s *section) sources(l line) []netip.Prefix {
-	if len(l.words) <= 4 { // from all
+// sourceNetworks returns the source networks that the tcp-request rule l matches, directly or through a named acl.
+func (s *section) sourceNetworks(l line) []netip.Prefix {
+	if len(l.words) <= 4 {
+		// A rule without a condition matches all sources.
 		return []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
 	}
-	return s.networks(l, "src")
+	return s.findNetworks(l, "src")
 }
 
-// networks returns the values that follow the word fetch, src or dst, in the condition of the tcp-request rule l and in the acls
-// that it names.
-func (s *section) networks(l line, fetch string) (found []netip.Prefix) {
+// findNetworks returns the networks that follow the word fetch ("src" or "dst") in the condition of the tcp-request rule l,
+// and in the acls that the condition names.
+func (s *section) findNetworks(l line, fetch string) (found []netip.Prefix) {
 	words := l.words[min(4, len(l.words)):]
-	for _, acl := range s.own("acl") {
-		if l.has(acl.word(1)) {
+	for _, acl := range s.findLines("acl") {
+		if l.hasOption(acl.wordAt(1)) {
 			words = slices.Concat(words, acl.words[2:])
 		}
 	}
@@ -212,7 +219,7 @@ func (s *section) networks(l line, fetch string) (found []netip.Prefix) {
 	return found
 }
 
-// parseNetwork reads a network, or an address as a network of its own.
+// parseNetwork parses a network in CIDR notation, or a single address as a network of one address.
 func parseNetwork(text string) (netip.Prefix, error) {
 	if ip, err := netip.ParseAddr(text); err == nil {
 		return netip.PrefixFrom(ip, ip.BitLen()), nil
@@ -220,8 +227,8 @@ func parseNetwork(text string) (netip.Prefix, error) {
 	return netip.ParsePrefix(text)
 }
 
-// covers reports whether each address is in one of the networks.
-func covers(networks []netip.Prefix, all []netip.Addr) bool {
+// containsAll reports whether each address is in one of the networks.
+func containsAll(networks []netip.Prefix, all []netip.Addr) bool {
 	return !slices.ContainsFunc(all, func(ip netip.Addr) bool {
 		return !slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(ip) })
 	})

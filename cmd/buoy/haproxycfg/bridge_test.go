@@ -70,10 +70,10 @@ func TestProposeBridge(t *testing.T) {
 	} {
 		balancers := privateAddresses(4, 2, 3)
 		p := configured(test.old).ProposeBridge(host, balancers)
-		if got, want := p.text(), cmp.Or(test.want, test.old); got != want || p.ManualReason != "" || !reflect.DeepEqual(p.Bridge, test.state) {
+		if got, want := p.renderFile(), cmp.Or(test.want, test.old); got != want || p.ManualReason != "" || !reflect.DeepEqual(p.Bridge, test.state) {
 			t.Errorf("%s: %+v, got\n%s\nwant\n%s\n%s", name, p.Bridge, got, want, p.ManualReason)
 		}
-		if again := configured(p.text()).ProposeBridge(host, balancers); len(again.Added) > 0 {
+		if again := configured(p.renderFile()).ProposeBridge(host, balancers); len(again.Added) > 0 {
 			t.Errorf("%s: a second run changes it again:\n%v", name, again)
 		}
 	}
@@ -87,7 +87,7 @@ func TestBridgeLinesCanBeCopied(t *testing.T) {
 		first := Host{Private: balancers[0], LocalAddrs: []netip.Addr{floating}}
 		p := configured(strings.Replace(wwwFrontend, ":80", address, 1)+appBackend).ProposeBridge(first, balancers)
 		for _, private := range balancers {
-			there := configured(p.text()).ProposeBridge(Host{Private: private, LocalAddrs: first.LocalAddrs}, balancers)
+			there := configured(p.renderFile()).ProposeBridge(Host{Private: private, LocalAddrs: first.LocalAddrs}, balancers)
 			if len(there.Added) > 0 || !reflect.DeepEqual(there.Bridge, BridgeState{Begun: true}) {
 				t.Errorf("bind %s, on %s: %+v\n%s", address, private, there.Bridge, there)
 			}
@@ -99,7 +99,7 @@ func TestBridgeLinesCanBeCopied(t *testing.T) {
 func TestLastBalancer(t *testing.T) {
 	t.Parallel()
 	p := configured(wwwFrontend+signedLine(2, 3)+signedLine(3, 2)+appBackend).ProposeBridge(host, privateAddresses(2))
-	if p.text() != wwwFrontend+appBackend || strings.Count(p.String(), "\n  -    tcp-request") != 2 {
-		t.Errorf("%s\n%s", p.text(), p)
+	if p.renderFile() != wwwFrontend+appBackend || strings.Count(p.String(), "\n  -    tcp-request") != 2 {
+		t.Errorf("%s\n%s", p.renderFile(), p)
 	}
 }

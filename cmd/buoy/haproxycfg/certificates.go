@@ -15,12 +15,12 @@ import (
 
 var (
 	hostName = regexp.MustCompile(`(?i)^(\*\.)?([a-z0-9-]+\.)+[a-z]{2,}$`)
-	// asksForHost matches a line with hdr(host), ssl_fc_sni or the like.
-	asksForHost = regexp.MustCompile(`(?i)host|_sni`)
+	// hostCondition matches a line with hdr(host), ssl_fc_sni or the like.
+	hostCondition = regexp.MustCompile(`(?i)host|_sni`)
 )
 
-// Sites returns what may be names of sites, with the file that has them: words beside hdr(host) and the like, parts of the
-// paths of certificates and, with read, the names in those that this process may read.
+// Sites returns likely host names of sites, each with the file in which it was found. The names come from lines with
+// hdr(host) or SNI, from the paths of certificates and, if read is set, from the certificates that this process may read.
 func (r *Running) Sites(read bool) map[string]string {
 	names := map[string]string{}
 	add := func(file string, words ...string) {
@@ -31,32 +31,33 @@ func (r *Running) Sites(read bool) map[string]string {
 		}
 	}
 	for line := range strings.Lines(r.content) {
-		if words, _ := split(line); asksForHost.MatchString(line) {
+		if words, _ := splitWords(line); hostCondition.MatchString(line) {
 			for _, w := range words {
 				add(r.Path, w.text)
 			}
 		}
 	}
-	for _, file := range r.certificateFiles() {
+	for _, file := range r.findCertificateFiles() {
 		add(file, strings.Split(file, "/")...)
 		if read {
-			add(file, namesIn(file)...)
+			add(file, readCertificateNames(file)...)
 		}
 	}
 	return names
 }
 
-// PassesOn reports whether HAProxy passes connections to this address on to a server before it has read a request. If decrypts is
-// set, it does so after the TLS handshake.
+// PassesOn reports whether HAProxy forwards connections to this address to a server without reading a request, as in TCP
+// mode. decrypts reports whether HAProxy completes a TLS handshake first.
 func (r *Running) PassesOn(at netip.AddrPort) (passes, decrypts bool) {
-	for _, b := range parse(r.content, r.env).at(at.Addr(), int(at.Port())) {
-		passes, decrypts = passes || b.in.value("mode") != "http", decrypts || b.has("ssl")
+	for _, b := range parseFile(r.content, r.env).findBinds(at.Addr(), int(at.Port())) {
+		passes = passes || b.section.findSetting("mode") != "http"
+		decrypts = decrypts || b.hasOption("ssl")
 	}
 	return passes, decrypts
 }
 
-// namesIn returns the names in a certificate. It decodes no key.
-func namesIn(file string) []string {
+// readCertificateNames returns the host names of the first certificate in a PEM file. It decodes no private key.
+func readCertificateNames(file string) []string {
 	text, _ := textfile.Read(file, textfile.MaxCertificate)
 	defer clear(text)
 	if i := bytes.Index(text, []byte("-----BEGIN CERTIFICATE-----")); i >= 0 {
@@ -69,27 +70,27 @@ func namesIn(file string) []string {
 	return nil
 }
 
-// certificateFiles returns the paths after crt in the bind lines, those in folders that are named there, and those in the
-// files after crt-list.
-func (r *Running) certificateFiles() (files []string) {
+// findCertificateFiles returns the paths of the certificates that the bind lines name with crt or crt-list. For a folder, it
+// also returns the files in it.
+func (r *Running) findCertificateFiles() (files []string) {
 	base := ""
 	add := func(path string) {
-		inside, _ := filepath.Glob(filepath.Join(r.absolute(base, path), "*"))
-		files = append(append(files, r.absolute(base, path)), inside...)
+		inside, _ := filepath.Glob(filepath.Join(r.resolvePath(base, path), "*"))
+		files = append(append(files, r.resolvePath(base, path)), inside...)
 	}
-	for _, s := range parse(r.content, r.env).sections {
+	for _, s := range parseFile(r.content, r.env).sections {
 		if s.kind == "global" {
-			base = s.value("crt-base")
+			base = s.findSetting("crt-base")
 		}
-		for _, l := range s.own("bind") {
+		for _, l := range s.findLines("bind") {
 			for i, w := range l.words {
-				switch value := os.Expand(l.word(i+1), s.in.variable); w.text {
+				switch value := os.Expand(l.wordAt(i+1), s.file.lookupVariable); w.text {
 				case "crt":
 					add(value)
 				case "crt-list":
-					list, _ := textfile.Read(r.absolute("", value), textfile.MaxHAProxy)
+					list, _ := textfile.Read(r.resolvePath("", value), textfile.MaxHAProxy)
 					for entry := range strings.Lines(string(list)) {
-						if words, _ := split(entry); len(words) > 0 {
+						if words, _ := splitWords(entry); len(words) > 0 {
 							add(words[0].text)
 						}
 					}
@@ -100,9 +101,10 @@ func (r *Running) certificateFiles() (files []string) {
 	return files
 }
 
-// absolute returns the path of a file. base is the value of crt-base, or "".
-func (r *Running) absolute(base, path string) string {
-	for _, dir := range []string{base, r.args[1]} { // of -C
+// resolvePath returns the absolute path of a file that the configuration names. base is the value of crt-base, or "".
+func (r *Running) resolvePath(base, path string) string {
+	for _, dir := range []string{base, r.checkArgs[1]} {
+		// r.checkArgs[1] is HAProxy's working directory, the value of -C.
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(dir, path)
 		}

@@ -14,7 +14,7 @@ func TestSites(t *testing.T) {
 		"list": "wiki.example.com.pem [alpn h2]\n# no.example.com\n",
 	})
 	path := filepath.Join(dir, "haproxy.cfg")
-	r := &Running{Path: path, args: []string{"-C", dir}, content: strings.ReplaceAll(`global
+	r := &Running{Path: path, checkArgs: []string{"-C", dir}, content: strings.ReplaceAll(`global
   crt-base DIR/base
 frontend www
   bind :443 ssl crt live/www.example.com/fullchain.pem crt some crt-list DIR/list

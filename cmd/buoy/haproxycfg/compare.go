@@ -22,34 +22,39 @@ func (r *Running) Mentions(text string) bool {
 		if !strings.Contains(raw, text) {
 			continue
 		}
-		if words, _ := split(raw); slices.ContainsFunc(words, func(w word) bool { return w.text == text }) {
+		if words, _ := splitWords(raw); slices.ContainsFunc(words, func(w word) bool { return w.text == text }) {
 			return true
 		}
 	}
 	return false
 }
 
-// ComparePorts returns the ports at which HAProxy serves clients now, and those of the expected ports for which the file has no
-// bind line. No port counts as unbound if a bind line hides its port, as in a variable.
+// ComparePorts returns the ports at which HAProxy serves clients now, and the expected ports for which the file has no bind
+// line. If the port of any bind line is unknown, as with a variable, no port counts as unbound.
 func (r *Running) ComparePorts(h Host, expected []uint16) (served, unbound []uint16) {
-	f := parse(r.content, r.env)
+	f := parseFile(r.content, r.env)
 	unbound = slices.Clone(expected)
 	for _, s := range f.sections {
 		for _, b := range s.binds {
-			unbound = slices.DeleteFunc(unbound, func(port uint16) bool { return b.first == 0 || b.first <= int(port) && int(port) <= b.last })
+			unbound = slices.DeleteFunc(unbound, func(port uint16) bool {
+				return b.firstPort == 0 || b.firstPort <= int(port) && int(port) <= b.lastPort
+			})
 		}
 	}
-	open := slices.DeleteFunc(f.sites(h), func(b bind) bool { return b.local().Addr().IsValid() && !bound(b.local()) })
-	return ports(open), unbound
+	open := slices.DeleteFunc(f.findSiteBinds(h), func(b bind) bool {
+		return b.dialAddress().Addr().IsValid() && !hasListeningSocket(b.dialAddress())
+	})
+	return listPorts(open), unbound
 }
 
-// ErrNotRoots means that the HAProxy belongs to another user, whose program root must not run.
+// ErrNotRoots means that HAProxy runs as another user. Root must not execute that user's program.
 var ErrNotRoots = errors.New("HAProxy runs as another user")
 
-// Validate returns HAProxy's reason if it would not start with its files as they are now. It runs the program of the process.
+// Validate returns HAProxy's reason if it would not start with its files as they are now. It runs the same executable as the
+// running HAProxy.
 func (r *Running) Validate(ctx context.Context) error {
 	if !r.trusted {
 		return ErrNotRoots
 	}
-	return r.test(ctx, r.Path)
+	return r.validateFile(ctx, r.Path)
 }

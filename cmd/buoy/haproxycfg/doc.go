@@ -1,9 +1,9 @@
 // Package haproxycfg finds the HAProxy of this machine, reads its haproxy.cfg and adds the lines that buoy needs.
 //
-// The file belongs to the operator. So the package only adds lines; the only ones that it replaces or removes are its own
-// `expect-proxy` lines. It treats the file as text: words are read as HAProxy reads them, and all other bytes stay. If it
-// is not sure where a line belongs, or if a tool writes the file, [Plan.Why] says so, and the operator adds the lines.
+// The file belongs to the operator, so the package only adds lines. It replaces or removes only its own `expect-proxy`
+// lines. It treats the file as text: words are read as HAProxy reads them, and all other bytes stay. If it is not sure where
+// a line belongs, or if a tool writes the file, [Plan.ManualReason] says so, and the operator adds the lines.
 //
-// [Find] and the two proposals only read, and need root only where the file does. [Running.Apply] changes the file and
-// reloads HAProxy. If HAProxy then does not serve as before, the old file comes back.
+// [Find], [Running.Propose] and [Running.ProposeBridge] only read, and need root only if the file does. [Running.Apply]
+// changes the file and reloads HAProxy. If HAProxy then does not serve as before, Apply restores the old file.
 package haproxycfg

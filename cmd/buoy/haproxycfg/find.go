@@ -22,7 +22,7 @@ import (
 var (
 	// ErrNone means that no HAProxy runs on this machine.
 	ErrNone = errors.New("no HAProxy runs here")
-	// ErrContainer means that HAProxy runs in a container only, such as one of Docker.
+	// ErrContainer means that HAProxy runs only in a container, as under Docker.
 	ErrContainer = errors.New("HAProxy runs in a container")
 )
 
@@ -32,55 +32,58 @@ type Running struct {
 	Path string // the configuration file
 	// Backup is the copy of the file from before the change that Apply has made; "" if it has made none.
 	Backup string
-	// Several means that others run here, with other files: which one is meant is not sure.
+	// Several means that other HAProxy processes run here with other files, so this may be the wrong process.
 	Several bool
 
-	// Reload makes HAProxy read its file. Messages returns what HAProxy has said since then. Limit is how long HAProxy may
-	// take until it serves. Find sets them for systemd; tests may change them.
+	// Reload makes HAProxy read its file. Messages returns what HAProxy has logged since a time. Limit is how long HAProxy
+	// may take to serve after a reload. Find sets all three for systemd; tests may change them.
 	Reload   func(context.Context) error
 	Messages func(ctx context.Context, since time.Time) string
 	Limit    time.Duration
 
-	content string
-	why     string   // why the operator has to change the file
-	program string   // the executable
-	trusted bool     // this process may run the program: root must not run what another user has named haproxy
-	args    []string // for a test of the file, without -f
-	files   []string // all configuration files, in order
-	env     []string // of the process
+	content      string
+	manualReason string   // why the operator has to change the file
+	program      string   // the executable
+	trusted      bool     // whether this process may run the program; root must not run what another user has named haproxy
+	checkArgs    []string // the arguments for `haproxy -c`, without -f
+	files        []string // all configuration files, in order
+	env          []string // the environment of the HAProxy process
 }
 
 // Find returns the HAProxy that runs on this machine. Without one, the error is [ErrNone] or [ErrContainer].
 func Find() (*Running, error) {
-	return among(proc.All())
+	return findAmong(proc.All())
 }
 
-// among returns the HAProxy among processes.
-func among(all []proc.Process) (*Running, error) {
+// findAmong returns the HAProxy among the processes. It prefers a process of root.
+func findAmong(all []proc.Process) (*Running, error) {
 	var found []proc.Process
 	missing := ErrNone
 	for _, p := range all {
 		switch {
 		case !p.Runs("haproxy"):
-		case len(strings.Fields(p.Status("NSpid"))) > 1: // it has a PID namespace of its own
+			continue
+		case len(strings.Fields(p.Status("NSpid"))) > 1:
+			// The process has a PID namespace of its own.
 			missing = ErrContainer
 		default:
 			found = append(found, p)
 		}
 	}
-	// A master starts workers with the same arguments.
+	// Workers are left out: they have the same arguments as their master.
 	found = slices.DeleteFunc(found, func(p proc.Process) bool { return p.Parent().Name() == "haproxy" })
-	if ofRoot := slices.DeleteFunc(slices.Clone(found), func(p proc.Process) bool { return !belongs(p, 0) }); len(ofRoot) > 0 {
+	ofRoot := slices.DeleteFunc(slices.Clone(found), func(p proc.Process) bool { return !runsAsUser(p, 0) })
+	if len(ofRoot) > 0 {
 		found = ofRoot
 	}
 	if len(found) == 0 {
 		return nil, missing
 	}
-	return read(found)
+	return newRunning(found)
 }
 
-// Of returns the HAProxy with this process ID, which may be that of a worker. If HAProxy itself has named the ID, and
-// another program has it here, HAProxy runs in a container.
+// Of returns the HAProxy with this process ID, which may be the ID of a worker. The ID comes from HAProxy itself, so if it
+// belongs to another program here, HAProxy runs in a container and the error is [ErrContainer].
 func Of(pid int) (*Running, error) {
 	p := proc.Of(pid)
 	if p.Name() != "haproxy" {
@@ -89,17 +92,17 @@ func Of(pid int) (*Running, error) {
 	if master := p.Parent(); master.Name() == "haproxy" {
 		p = master
 	}
-	return read([]proc.Process{p})
+	return newRunning([]proc.Process{p})
 }
 
-// belongs reports whether the process runs as this user.
-func belongs(p proc.Process, uid int) bool {
+// runsAsUser reports whether the process runs as this user.
+func runsAsUser(p proc.Process, uid int) bool {
 	return strings.HasPrefix(p.Status("Uid"), strconv.Itoa(uid)+"\t")
 }
 
-// arguments returns the command line of the process. It has none for a moment when a master starts itself again, which is
-// a part of each reload.
-func arguments(p proc.Process) []string {
+// readCommandLine returns the command line of the process. It retries for a second, because the command line is empty for a
+// moment while a master executes itself again, as it does in each reload.
+func readCommandLine(p proc.Process) []string {
 	for range 100 {
 		if args := p.List("cmdline"); args[0] != "" {
 			return args
@@ -109,31 +112,32 @@ func arguments(p proc.Process) []string {
 	return []string{""}
 }
 
-// read reads the configuration of the first process. Others that run beside it must have the same one.
-func read(all []proc.Process) (*Running, error) {
+// newRunning returns the first process with its configuration. If another of the processes reads different files, changes
+// are left to the operator.
+func newRunning(all []proc.Process) (*Running, error) {
 	p := all[0]
-	args := arguments(p)
+	args := readCommandLine(p)
 	r := &Running{
-		program: strings.TrimSuffix(link(string(p)+"/exe"), " (deleted)"), env: environment(p),
+		program: strings.TrimSuffix(readLink(string(p)+"/exe"), " (deleted)"), env: readEnvironment(p),
 		PID: p.ID(), Limit: 30 * time.Second,
 	}
 	r.program = cmp.Or(r.program, args[0])
-	r.systemd(cmp.Or(p.Service(), "haproxy"))
-	files := r.arguments(args[1:], cmp.Or(link(string(p)+"/cwd"), "/"))
-	if err := r.load(files); err != nil {
+	r.useSystemdUnit(cmp.Or(p.Service(), "haproxy"))
+	files := r.parseArguments(args[1:], cmp.Or(readLink(string(p)+"/cwd"), "/"))
+	if err := r.loadFiles(files); err != nil {
 		return nil, fmt.Errorf("read the configuration of HAProxy (process %d): %w", r.PID, err)
 	}
-	if _, err := os.ReadFile(string(p) + "/environ"); err != nil && r.hasVariables() {
+	if _, err := os.ReadFile(string(p) + "/environ"); err != nil && r.hasVariableAddress() {
 		return nil, fmt.Errorf("%s has addresses in variables, which only root may read: %w", r.Path, err)
 	}
-	r.trusted = belongs(p, 0) || belongs(p, os.Geteuid())
+	r.trusted = runsAsUser(p, 0) || runsAsUser(p, os.Geteuid())
 	if !r.trusted {
-		r.refuse("process %d does not run as root", r.PID)
+		r.leaveToOperator("process %d does not run as root", r.PID)
 	}
 	for _, other := range all[1:] {
-		if another := new(Running); !slices.Equal(another.arguments(arguments(other)[1:], "/"), files) {
+		if another := new(Running); !slices.Equal(another.parseArguments(readCommandLine(other)[1:], "/"), files) {
 			r.Several = true
-			r.refuse("several HAProxys run here: processes %d and %d", r.PID, other.ID())
+			r.leaveToOperator("several HAProxys run here: processes %d and %d", r.PID, other.ID())
 		}
 	}
 	if seen, err := os.Stat(string(p) + "/root" + r.Path); err == nil {
@@ -144,34 +148,36 @@ func read(all []proc.Process) (*Running, error) {
 	return r, nil
 }
 
-// hasVariables reports whether an address of a bind line is in a variable.
-func (r *Running) hasVariables() bool {
-	return slices.ContainsFunc(parse(r.content, nil).sections, func(s *section) bool {
-		return slices.ContainsFunc(s.binds, func(b bind) bool { return b.variable })
+// hasVariableAddress reports whether an address of a bind line is in a variable.
+func (r *Running) hasVariableAddress() bool {
+	return slices.ContainsFunc(parseFile(r.content, nil).sections, func(s *section) bool {
+		return slices.ContainsFunc(s.binds, func(b bind) bool { return b.fromVariable })
 	})
 }
 
-// ownVariable matches the variables that HAProxy and systemd set for the process itself.
-var ownVariable = regexp.MustCompile(`^(NOTIFY_SOCKET|HAPROXY_(` +
+// internalVariable matches the variables that HAProxy and systemd set for the process itself.
+var internalVariable = regexp.MustCompile(`^(NOTIFY_SOCKET|HAPROXY_(` +
 	`STARTUP_VERSION|BRANCH|STARTUPLOGS_FD|LOAD_SUCCESS|LOCALPEER|CFGFILES|MWORKER\w*|CLI|MASTER_CLI|PROCESSES))=`)
 
-// environment returns the variables that the file may use.
-func environment(p proc.Process) []string {
-	return slices.DeleteFunc(p.List("environ"), func(v string) bool { return v == "" || ownVariable.MatchString(v) })
+// readEnvironment returns the environment variables of the process that its configuration may use.
+func readEnvironment(p proc.Process) []string {
+	return slices.DeleteFunc(p.List("environ"), func(v string) bool { return v == "" || internalVariable.MatchString(v) })
 }
 
-// link returns the target of a link; "" if this process may not know it.
-func link(path string) string {
+// readLink returns the target of a symbolic link, or "" if it cannot be read.
+func readLink(path string) string {
 	target, _ := os.Readlink(path)
 	return target
 }
 
-func (r *Running) refuse(format string, args ...any) {
-	r.why = cmp.Or(r.why, fmt.Sprintf(format, args...))
+// leaveToOperator records why the operator has to change the file by hand. Only the first reason is kept.
+func (r *Running) leaveToOperator(format string, args ...any) {
+	r.manualReason = cmp.Or(r.manualReason, fmt.Sprintf(format, args...))
 }
 
-// arguments splits the arguments of a process into the files, which it returns, and those for a test.
-func (r *Running) arguments(args []string, dir string) (files []string) {
+// parseArguments returns the configuration files that HAProxy's arguments name, and stores the arguments that `haproxy -c`
+// needs in r.checkArgs. dir is HAProxy's working directory.
+func (r *Running) parseArguments(args []string, dir string) (files []string) {
 	absolute := func(path string) string {
 		if filepath.IsAbs(path) {
 			return path
@@ -191,32 +197,35 @@ func (r *Running) arguments(args []string, dir string) (files []string) {
 			dir = absolute(value)
 			i++
 		case "--":
-			files, i = append(files, args[i+1:]...), len(args)
-		case "-sf", "-st": // the process IDs follow
+			files = append(files, args[i+1:]...)
+			i = len(args)
+		case "-sf", "-st":
+			// The process IDs that follow are skipped.
 			for i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
 				i++
 			}
 		case "-p", "-x":
 			i++
 		case "-D", "-db", "-d", "-V", "-q":
+			// These flags only set how HAProxy runs and what it prints, and a check does not need them.
 		default:
-			r.args = append(r.args, a)
+			r.checkArgs = append(r.checkArgs, a)
 		}
 	}
-	r.args = append([]string{"-C", dir}, r.args...)
+	r.checkArgs = append([]string{"-C", dir}, r.checkArgs...)
 	for i := range files {
 		files[i] = absolute(files[i])
 	}
 	return files
 }
 
-// load reads the files, and those of folders, as HAProxy does. Empty ones do not count.
-func (r *Running) load(paths []string) error {
+// loadFiles reads the configuration files, and the *.cfg files of folders, in HAProxy's order. Empty files are ignored.
+func (r *Running) loadFiles(paths []string) error {
 	var content strings.Builder
 	for _, path := range paths {
 		files := []string{path}
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
-			files, _ = filepath.Glob(filepath.Join(path, "[^.]*.cfg")) // sorted; the pattern is valid
+			files, _ = filepath.Glob(filepath.Join(path, "[^.]*.cfg")) // Glob sorts, and the pattern is valid.
 		}
 		for _, f := range files {
 			if f == os.DevNull {
@@ -241,22 +250,23 @@ func (r *Running) load(paths []string) error {
 	}
 	r.Path = r.files[0]
 	if len(r.files) > 1 {
-		r.refuse("HAProxy reads several files: %s", strings.Join(r.files, ", "))
+		r.leaveToOperator("HAProxy reads several files: %s", strings.Join(r.files, ", "))
 	}
-	if target := link(r.Path); target != "" {
-		r.refuse("%s is a link to %s", r.Path, target)
+	if target := readLink(r.Path); target != "" {
+		r.leaveToOperator("%s is a link to %s", r.Path, target)
 	}
 	if err := unix.Access(r.Path, unix.W_OK); err != nil && !errors.Is(err, unix.EACCES) {
-		r.refuse("%s cannot be changed: %v", r.Path, err)
+		r.leaveToOperator("%s cannot be changed: %v", r.Path, err)
 	}
 	return nil
 }
 
 // Sockets returns the Unix stats sockets that the file names.
 func (r *Running) Sockets() (paths []string) {
-	for _, s := range parse(r.content, r.env).sections {
-		for _, l := range s.own("stats", "socket") {
-			if path := os.Expand(strings.TrimPrefix(l.word(2), "unix@"), s.in.variable); s.kind == "global" && strings.HasPrefix(path, "/") {
+	for _, s := range parseFile(r.content, r.env).sections {
+		for _, l := range s.findLines("stats", "socket") {
+			path := os.Expand(strings.TrimPrefix(l.wordAt(2), "unix@"), s.file.lookupVariable)
+			if s.kind == "global" && strings.HasPrefix(path, "/") {
 				paths = append(paths, path)
 			}
 		}
@@ -264,11 +274,11 @@ func (r *Running) Sockets() (paths []string) {
 	return paths
 }
 
-// plan returns an empty plan for the file, with the reasons to leave it to the operator.
-func (r *Running) plan() *Plan {
-	p := &Plan{file: parse(r.content, r.env), ManualReason: r.why}
-	if at, says := p.file.tool(); says != "" {
-		p.refuse("line %d of %s says %q", at+1, filepath.Base(r.Path), says)
+// newPlan returns a plan without lines. Its ManualReason is set if the operator has to change the file.
+func (r *Running) newPlan() *Plan {
+	p := &Plan{file: parseFile(r.content, r.env), ManualReason: r.manualReason}
+	if at, says := p.file.findToolComment(); says != "" {
+		p.leaveToOperator("line %d of %s says %q", at+1, filepath.Base(r.Path), says)
 	}
 	return p
 }

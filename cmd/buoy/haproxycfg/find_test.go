@@ -38,8 +38,8 @@ func TestArguments(t *testing.T) {
 		"-db -f /usr/local/etc/haproxy/haproxy.cfg -st 7":                         "/usr/local/etc/haproxy/haproxy.cfg; -C /",
 	} {
 		r := new(Running)
-		files := r.arguments(strings.Fields(line), "/")
-		if got := strings.Join(files, " ") + "; " + strings.Join(r.args, " "); got != want {
+		files := r.parseArguments(strings.Fields(line), "/")
+		if got := strings.Join(files, " ") + "; " + strings.Join(r.checkArgs, " "); got != want {
 			t.Errorf("%s: %s, want %s", line, got, want)
 		}
 	}
@@ -86,12 +86,12 @@ func TestLoad(t *testing.T) {
 			all = append(all, filepath.Join(dir, p))
 		}
 		got := ""
-		if err := r.load(all); err != nil {
+		if err := r.loadFiles(all); err != nil {
 			got = err.Error()
-		} else if got = strings.TrimPrefix(r.Path, dir+"/"); r.why != "" {
-			got += ": " + r.why
+		} else if got = strings.TrimPrefix(r.Path, dir+"/"); r.manualReason != "" {
+			got += ": " + r.manualReason
 		}
-		if !strings.Contains(got, strings.ReplaceAll(want, "DIR", dir)) || !strings.Contains(want, ":") && r.why != "" {
+		if !strings.Contains(got, strings.ReplaceAll(want, "DIR", dir)) || !strings.Contains(want, ":") && r.manualReason != "" {
 			t.Errorf("%s: %s, want %s", paths, got, want)
 		}
 	}
@@ -103,7 +103,7 @@ func TestUnknownVariables(t *testing.T) {
 	for bind, known := range map[string]bool{"10.114.0.2:80": true, `"${PRIVATE}:80"`: false} {
 		dir := write(t, map[string]string{"haproxy.cfg": "frontend www\n  bind " + bind + "\n"})
 		process := write(t, map[string]string{"cmdline": "haproxy\x00-f\x00" + dir + "/haproxy.cfg\x00"})
-		if _, err := read([]proc.Process{proc.Process(process)}); (err == nil) != known {
+		if _, err := newRunning([]proc.Process{proc.Process(process)}); (err == nil) != known {
 			t.Errorf("%s: %v", bind, err)
 		}
 	}
@@ -121,8 +121,8 @@ func TestFind(t *testing.T) {
 		}
 		return len(all) > 2
 	})
-	r, err := among(all)
-	if err != nil || r.PID != s.process.Pid || r.Path != s.Path || r.why != "" {
+	r, err := findAmong(all)
+	if err != nil || r.PID != s.process.Pid || r.Path != s.Path || r.manualReason != "" {
 		t.Fatalf("found another one (%v)", err) // without r, which has the environment
 	}
 	for _, v := range r.env {
@@ -130,16 +130,16 @@ func TestFind(t *testing.T) {
 			t.Errorf("%s is HAProxy's own", name)
 		}
 	}
-	if r, err := Of(all[2].ID()); err != nil || r.PID != s.process.Pid || r.why != "" {
+	if r, err := Of(all[2].ID()); err != nil || r.PID != s.process.Pid || r.manualReason != "" {
 		t.Errorf("the worker's master is not found (%v)", err)
 	}
 	if _, err := Of(os.Getpid()); !errors.Is(err, ErrContainer) {
 		t.Errorf("the number of another program: %v", err)
 	}
-	if _, err := among(all[:1]); !errors.Is(err, ErrNone) {
+	if _, err := findAmong(all[:1]); !errors.Is(err, ErrNone) {
 		t.Errorf("without HAProxy: %v", err)
 	}
-	if r, err := among([]proc.Process{all[1], proc.Of(start(t, www).PID)}); err != nil || !strings.Contains(r.why, "several HAProxys run here") {
+	if r, err := findAmong([]proc.Process{all[1], proc.Of(start(t, www).PID)}); err != nil || !strings.Contains(r.manualReason, "several HAProxys run here") {
 		t.Errorf("two of them: no reason to refuse (%v)", err)
 	}
 }

@@ -23,11 +23,11 @@ func FuzzPropose(f *testing.F) {
 		r := configured(text)
 		for _, p := range []Plan{r.Propose(host), r.ProposeBridge(host, []netip.Addr{netip.MustParseAddr("10.114.0.3")})} {
 			_, _ = p.String(), p.Corrections()
-			rest := p.text()
+			rest := p.renderFile()
 			for _, l := range strings.SplitAfter(text, "\n") {
 				at := strings.Index(rest, l)
 				if at < 0 && !strings.Contains(l, signature) {
-					t.Fatalf("%q is missing in %q", l, p.text())
+					t.Fatalf("%q is missing in %q", l, p.renderFile())
 				}
 				rest = rest[max(at, 0):]
 			}

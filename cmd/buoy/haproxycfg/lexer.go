@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// word is a word of a line: as HAProxy reads it, and as the file spells it.
+// word is one word of a line. text is the word as HAProxy reads it, and raw has its quotes and backslashes.
 type word struct{ text, raw string }
 
-// split returns the words of a line, without its comment, and the comment with its #.
-func split(s string) (words []word, comment string) {
+// splitWords returns the words of a line, and its comment including the #.
+func splitWords(s string) (words []word, comment string) {
 	var text strings.Builder
 	quote, start := byte(0), -1
-	end := func(i int) {
+	endWord := func(i int) {
 		if start >= 0 {
 			words = append(words, word{text.String(), s[start:i]})
 		}
@@ -22,11 +22,11 @@ func split(s string) (words []word, comment string) {
 	for i := 0; i < len(s); i++ {
 		c := s[i]
 		if quote == 0 && strings.IndexByte(" \t\r\n", c) >= 0 {
-			end(i)
+			endWord(i)
 			continue
 		}
 		if quote == 0 && c == '#' {
-			end(i)
+			endWord(i)
 			return words, s[i:]
 		}
 		if start < 0 {
@@ -44,29 +44,29 @@ func split(s string) (words []word, comment string) {
 			text.WriteByte(c)
 		}
 	}
-	end(len(s))
+	endWord(len(s))
 	return words, ""
 }
 
 // line is a line of the file that is not empty.
 type line struct {
-	at     int // its index in the file
-	words  []word
-	nested bool // within .if
+	index       int // the line's index in file.lines
+	words       []word
+	conditional bool // whether the line is within an .if block
 }
 
-// begins reports whether the line begins with these words.
-func (l line) begins(with ...string) bool {
+// beginsWith reports whether the line begins with these words.
+func (l line) beginsWith(with ...string) bool {
 	return len(l.words) >= len(with) && slices.EqualFunc(l.words[:len(with)], with, func(w word, s string) bool { return w.text == s })
 }
 
-// has reports whether one of the words after the first two is the option.
-func (l line) has(option string) bool {
+// hasOption reports whether one of the words after the first two is the option.
+func (l line) hasOption(option string) bool {
 	return len(l.words) > 2 && slices.ContainsFunc(l.words[2:], func(w word) bool { return w.text == option })
 }
 
-// word returns the text of a word; "" if the line is shorter.
-func (l line) word(i int) string {
+// wordAt returns the text of the word with index i, or "" if the line is shorter.
+func (l line) wordAt(i int) string {
 	if i < len(l.words) {
 		return l.words[i].text
 	}

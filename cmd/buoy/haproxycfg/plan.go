@@ -14,19 +14,19 @@ import (
 type Plan struct {
 	Socket       string   // the stats socket
 	Monitor      string   // the monitor URL, or tcp://host:port
-	MonitorAdded bool     // the URL is one that buoy adds or has added
-	Insecure     bool     // the certificate is not for that URL
+	MonitorAdded bool     // whether Monitor has the path that buoy adds, MonitorPath
+	Insecure     bool     // whether Monitor uses TLS with a certificate that is for another name
 	Ports        []uint16 // where clients connect, at most 16; none if HAProxy serves no clients
 
 	Added        []Line // the lines to add, in the order of the file
 	ManualReason string // why the operator has to add them; "" if Apply can
 	Rules        []Line // for the bridge: corrected lines for rules of the operator, which Apply leaves as they are
 
-	Bridge BridgeState // from ProposeBridge
+	Bridge BridgeState // set only by ProposeBridge
 
-	file   *file
-	listen []address // where HAProxy does not listen yet
-	usable func(socket string) bool
+	file          *file
+	newListeners  []listenAddress // the addresses of the new bind lines
+	canOpenSocket func(socket string) bool
 }
 
 // MisjudgedClients says what happens to clients as long as Rules are not corrected.
@@ -42,49 +42,50 @@ func (p Plan) Corrections() string {
 // Line is a new line of haproxy.cfg.
 type Line struct {
 	Section string // such as "frontend www"
-	Text    string // without indentation; "" with Old: that line is removed
-	Old     string // the line that it replaces, in Plan.Added one that buoy has written; "" if it only adds
+	Text    string // the line without indentation; if it is "" and Old is set, Old is removed
+	Old     string // the line that Text replaces, or ""; in Plan.Added, always a line that buoy has written
 
-	after  int // the index of the line above it, or of Old; -1: at the top
+	after  int // the index of the line above the new line, or of Old; -1 for the top of the file
 	indent string
 }
 
-// address is where a new bind line makes HAProxy listen.
-type address struct {
+// listenAddress is where a new bind line makes HAProxy listen.
+type listenAddress struct {
 	netip.AddrPort
-	last        uint16 // of a range of ports
-	transparent bool   // this machine may not have it
+	lastPort    uint16 // the end of a range of ports
+	transparent bool   // whether HAProxy binds even if this machine lacks the address
 }
 
-// refuse leaves the change to the operator. The first reason counts.
-func (p *Plan) refuse(format string, args ...any) {
+// leaveToOperator records why the operator has to add the lines by hand. Only the first reason is kept.
+func (p *Plan) leaveToOperator(format string, args ...any) {
 	p.ManualReason = cmp.Or(p.ManualReason, fmt.Sprintf(format, args...))
 }
 
-// add adds a line to s, after the line after.
-func (p *Plan) add(s *section, after line, text string) {
-	if after.nested {
-		p.refuse("line %d is within .if", after.at+1)
+// addLine plans a new line in s below the line after, with the indentation of its neighbour.
+func (p *Plan) addLine(s *section, after line, text string) {
+	if after.conditional {
+		p.leaveToOperator("line %d is within .if", after.index+1)
 	}
 	like := after
-	if after.at == s.lines[0].at { // the name of the section, which is not indented
-		like = line{at: -1}
+	if after.index == s.lines[0].index {
+		// The section's first line is not indented, so its second line is the model.
+		like = line{index: -1}
 		if len(s.lines) > 1 {
 			like = s.lines[1]
 		}
 	}
-	p.Added = append(p.Added, Line{Section: s.title(), Text: text, after: after.at, indent: p.file.indent(like.at)})
+	p.Added = append(p.Added, Line{Section: s.formatTitle(), Text: text, after: after.index, indent: p.file.indentOf(like.index)})
 }
 
-// indent returns the white space before a line of the file.
-func (f *file) indent(at int) string {
+// indentOf returns the white space at the start of the line with index at, or four spaces for -1.
+func (f *file) indentOf(at int) string {
 	if at < 0 {
 		return "    "
 	}
 	return f.lines[at][:len(f.lines[at])-len(strings.TrimLeft(f.lines[at], " \t"))]
 }
 
-// finish puts the lines into the order of the file. Without lines, there is nothing to refuse.
+// finish sorts the lines into the order of the file. If there are no lines to add, it clears ManualReason.
 func (p *Plan) finish() {
 	for _, lines := range [][]Line{p.Added, p.Rules} {
 		slices.SortStableFunc(lines, func(a, b Line) int { return a.after - b.after })
@@ -94,14 +95,14 @@ func (p *Plan) finish() {
 	}
 }
 
-// text returns the new file.
-func (p *Plan) text() string {
+// renderFile returns the text of the file with the plan's lines.
+func (p *Plan) renderFile() string {
 	end := "\n"
 	if strings.HasSuffix(p.file.lines[0], "\r\n") {
 		end = "\r\n"
 	}
 	lines := slices.Clone(p.file.lines)
-	lines[len(lines)-1] += end // which the last one lacks, also if it is empty
+	lines[len(lines)-1] += end // SplitAfter leaves the last element without a line end.
 	var text strings.Builder
 	next := 0 // the first line of the old file that is neither written nor replaced
 	for _, l := range slices.SortedStableFunc(slices.Values(p.Added), compareLines) {
@@ -118,7 +119,7 @@ func (p *Plan) text() string {
 	return strings.TrimSuffix(text.String()+strings.Join(lines[next:], ""), end)
 }
 
-// compareLines orders lines as in the new file: one that replaces a line comes before those that are added below it.
+// compareLines orders lines as in the new file: a replacement comes before the lines that are added below it.
 func compareLines(a, b Line) int {
 	return cmp.Or(a.after-b.after, min(len(b.Old), 1)-min(len(a.Old), 1))
 }
@@ -127,6 +128,7 @@ func compareLines(a, b Line) int {
 // has to add them, it returns only the sections and the lines.
 func (p Plan) String() string {
 	var b strings.Builder
+	// These are the prefixes of an existing section, a new line, and a new section.
 	name, text, added := "   ", "  +    ", "  +"
 	if p.ManualReason != "" {
 		name, text, added = "  ", "    ", "  "
@@ -135,7 +137,9 @@ func (p Plan) String() string {
 	for _, l := range p.Added {
 		switch {
 		case l.Section == section:
-		case l.Text == l.Section: // a new one
+			// The section's name is written already.
+		case l.Text == l.Section:
+			// The line begins a new section.
 			b.WriteString(added + l.Text + "\n")
 		default:
 			b.WriteString(name + l.Section + "\n")
@@ -145,7 +149,7 @@ func (p Plan) String() string {
 		case l.Old != "" && p.ManualReason != "":
 			b.WriteString(text + "# remove: " + l.Old + "\n")
 		case l.Old != "" || isNew && p.ManualReason == "" && l.after != above:
-			b.WriteString(p.file.context(l))
+			b.WriteString(p.file.formatContextLine(l))
 		}
 		if isNew {
 			b.WriteString(text + l.Text + "\n")
@@ -155,20 +159,21 @@ func (p Plan) String() string {
 	return oneline.CleanLines(b.String())
 }
 
-// width is that of a terminal.
-const width = 80
+// terminalWidth is the number of columns at which a context line of the diff is cut.
+const terminalWidth = 80
 
-// context returns the line above l, or the one that it replaces, as the diff shows it; "" if that names the section.
-func (f *file) context(l Line) string {
+// formatContextLine returns the existing line that the diff shows above l: the line that l replaces or follows. It returns
+// "" if l follows the section's first line, which the diff shows anyway.
+func (f *file) formatContextLine(l Line) string {
 	if l.Old != "" {
 		return "  -    " + l.Old + "\n"
 	}
-	if _, head := slices.BinarySearchFunc(f.sections, l.after, func(s *section, at int) int { return s.lines[0].at - at }); head {
+	if _, head := slices.BinarySearchFunc(f.sections, l.after, func(s *section, at int) int { return s.lines[0].index - at }); head {
 		return ""
 	}
 	text := []rune("       " + strings.TrimSpace(f.lines[l.after]))
-	if len(text) > width {
-		text = append(text[:width-1], '…')
+	if len(text) > terminalWidth {
+		text = append(text[:terminalWidth-1], '…')
 	}
 	return string(text) + "\n"
 }

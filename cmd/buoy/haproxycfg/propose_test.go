@@ -67,7 +67,7 @@ func TestPropose(t *testing.T) {
 			} else if got != want {
 				t.Errorf("got:\n%s\nwant:\n%s", got, want)
 			}
-			if again := configured(p.text()).Propose(host); len(again.Added) > 0 {
+			if again := configured(p.renderFile()).Propose(host); len(again.Added) > 0 {
 				t.Errorf("a second run adds more:\n%v", again)
 			}
 			wantOnlyAdded(t, text+"\n", "\n")
@@ -82,7 +82,7 @@ func TestPropose(t *testing.T) {
 func wantOnlyAdded(t *testing.T, old, end string) {
 	t.Helper()
 	p := configured(old).Propose(host)
-	lines, added := strings.Split(p.text(), end), p.Added
+	lines, added := strings.Split(p.renderFile(), end), p.Added
 	lines = slices.DeleteFunc(lines, func(l string) bool {
 		if len(added) == 0 || strings.TrimLeft(l, " \t") != added[0].Text {
 			return false

@@ -12,29 +12,30 @@ type file struct {
 	env      []string // HAProxy's environment
 	sections []*section
 
-	// Files have tens of thousands of sections, so nothing searches all of them for each one.
-	byName      map[sectionName]*section  // the first one of each name
-	defaults    map[string]*section       // the last defaults section of each name; "": of any name
-	byAddress   map[netip.AddrPort][]bind // the binds of one port
-	rangedBinds []bind                    // the binds of several ports
+	// Files may have tens of thousands of sections. These indexes save a search through all sections for each section.
+	byName      map[sectionName]*section  // the first section of each kind and name
+	defaults    map[string]*section       // the last defaults section of each name; the key "" has the last of all
+	byAddress   map[netip.AddrPort][]bind // the binds with a single port
+	rangedBinds []bind                    // the binds with a range of ports
 }
 
 type sectionName struct{ kind, name string }
 
 // section is a section of the file.
 type section struct {
-	kind, name string
-	in         *file
-	lines      []line            // the first one names the section
-	defaults   *section          // from which it inherits; may be nil
-	values     map[string]string // what value has found
-	binds      []bind            // the TCP addresses where it gets clients; none if it is disabled
+	kind, name     string
+	file           *file
+	lines          []line            // the first line has the section's kind and name
+	defaults       *section          // the section from which it inherits, or nil
+	cachedSettings map[string]string // the results of findSetting
+	binds          []bind            // the TCP addresses where it gets clients; none if it is disabled
 }
 
-var kinds = strings.Fields("global defaults frontend listen backend peers resolvers mailers userlist program cache " +
+var sectionKinds = strings.Fields("global defaults frontend listen backend peers resolvers mailers userlist program cache " +
 	"http-errors ring log-forward log-profile fcgi-app crt-store traces acme")
 
-func parse(text string, env []string) *file {
+// parseFile splits the text of a haproxy.cfg into sections, and indexes their binds. env is HAProxy's environment.
+func parseFile(text string, env []string) *file {
 	f := &file{
 		lines: strings.SplitAfter(text, "\n"), env: env,
 		byName: map[sectionName]*section{}, defaults: map[string]*section{}, byAddress: map[netip.AddrPort][]bind{},
@@ -42,22 +43,23 @@ func parse(text string, env []string) *file {
 	var current *section
 	depth := 0
 	for at, raw := range f.lines {
-		w, _ := split(raw)
-		l := line{at: at, words: w, nested: depth > 0}
+		w, _ := splitWords(raw)
+		l := line{index: at, words: w, conditional: depth > 0}
 		switch {
 		case len(w) == 0:
-		case l.begins(".if"):
+			continue
+		case l.beginsWith(".if"):
 			depth++
-		case l.begins(".endif"):
+		case l.beginsWith(".endif"):
 			depth--
-		case slices.Contains(kinds, w[0].text):
+		case slices.Contains(sectionKinds, w[0].text):
 			current = f.addSection(l)
 		case current != nil && !strings.HasPrefix(w[0].text, "."):
 			current.lines = append(current.lines, l)
 		}
 	}
 	for _, s := range f.sections {
-		if (s.kind == "frontend" || s.kind == "listen") && s.own("disabled") == nil {
+		if (s.kind == "frontend" || s.kind == "listen") && s.findLines("disabled") == nil {
 			s.binds = s.readBinds()
 			f.indexBinds(s.binds)
 		}
@@ -65,12 +67,13 @@ func parse(text string, env []string) *file {
 	return f
 }
 
-// addSection adds the section that begins with head. It inherits from the defaults that head names, or from the last ones.
+// addSection adds the section that begins with head. It inherits from the defaults section that head names with `from`, or
+// else from the last defaults section.
 func (f *file) addSection(head line) *section {
-	s := &section{kind: head.word(0), name: head.word(1), in: f, lines: []line{head}}
+	s := &section{kind: head.wordAt(0), name: head.wordAt(1), file: f, lines: []line{head}}
 	from := ""
 	if i := slices.IndexFunc(head.words, func(w word) bool { return w.text == "from" }); i > 0 {
-		from = head.word(i + 1)
+		from = head.wordAt(i + 1)
 	}
 	if s.kind != "defaults" || from != "" {
 		s.defaults = f.defaults[from]
@@ -85,8 +88,8 @@ func (f *file) addSection(head line) *section {
 	return s
 }
 
-// variable returns the value of an environment variable of HAProxy, or its name if it is not known.
-func (f *file) variable(name string) string {
+// lookupVariable returns the value of an environment variable of HAProxy, or "$name" if it is not set.
+func (f *file) lookupVariable(name string) string {
 	for _, v := range f.env {
 		if value, ok := strings.CutPrefix(v, name+"="); ok {
 			return value
@@ -95,8 +98,8 @@ func (f *file) variable(name string) string {
 	return "$" + name
 }
 
-// named returns the section of this kind and name; nil if there is none.
-func (f *file) named(name string, kinds ...string) *section {
+// findSection returns the section with this name and one of the kinds, or nil.
+func (f *file) findSection(name string, kinds ...string) *section {
 	for _, kind := range kinds {
 		if s := f.byName[sectionName{kind, name}]; s != nil {
 			return s
@@ -105,49 +108,49 @@ func (f *file) named(name string, kinds ...string) *section {
 	return nil
 }
 
-// own returns the lines of the section itself that begin with these words.
-func (s *section) own(words ...string) (found []line) {
+// findLines returns the section's own lines that begin with these words. Inherited lines are left out.
+func (s *section) findLines(words ...string) (found []line) {
 	for _, l := range s.lines[1:] {
-		if l.begins(words...) {
+		if l.beginsWith(words...) {
 			found = append(found, l)
 		}
 	}
 	return found
 }
 
-// value returns the word after this one in the section or in what it inherits; "" if there is none.
-func (s *section) value(of string) string {
+// findSetting returns the value of a keyword, such as "mode", in the section or in its defaults, or "" if it is not set.
+func (s *section) findSetting(keyword string) string {
 	if s == nil {
 		return ""
 	}
-	value, known := s.values[of]
+	value, known := s.cachedSettings[keyword]
 	if known {
 		return value
 	}
-	if l := s.own(of); l != nil {
-		value = l[len(l)-1].word(1)
+	if l := s.findLines(keyword); l != nil {
+		value = l[len(l)-1].wordAt(1)
 	} else {
-		value = s.defaults.value(of)
+		value = s.defaults.findSetting(keyword)
 	}
-	if s.values == nil {
-		s.values = map[string]string{}
+	if s.cachedSettings == nil {
+		s.cachedSettings = map[string]string{}
 	}
-	s.values[of] = value
+	s.cachedSettings[keyword] = value
 	return value
 }
 
-// title returns the section's kind and name, as in the file.
-func (s *section) title() string { return strings.TrimSpace(s.kind + " " + s.name) }
+// formatTitle returns the section's kind and name, as in the file.
+func (s *section) formatTitle() string { return strings.TrimSpace(s.kind + " " + s.name) }
 
-// before returns the line after which a new one is before all that begin with these words, but after the bind lines if
-// there are none.
-func (s *section) before(words ...string) line {
-	after, some := s.lines[0], s.own(words...) != nil
+// findInsertionPoint returns the line below which a new line comes before all lines that begin with these words. If there
+// are no such lines, it returns the last bind line, or else the section's first line.
+func (s *section) findInsertionPoint(words ...string) line {
+	after, hasMatch := s.lines[0], s.findLines(words...) != nil
 	for _, l := range s.lines[1:] {
-		if l.begins(words...) {
+		if l.beginsWith(words...) {
 			break
 		}
-		if !l.nested && (some || l.begins("bind")) {
+		if !l.conditional && (hasMatch || l.beginsWith("bind")) {
 			after = l
 		}
 	}

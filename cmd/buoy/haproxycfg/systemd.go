@@ -9,8 +9,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/program"
 )
 
-// systemd makes r reload HAProxy as the service unit.
-func (r *Running) systemd(unit string) {
+// useSystemdUnit sets Reload and Messages to use this systemd unit.
+func (r *Running) useSystemdUnit(unit string) {
 	r.Reload = func(ctx context.Context) error {
 		out, err := program.Run(ctx, []string{"/usr/bin/systemctl", "reload", unit}, nil)
 		if err != nil {
@@ -20,20 +20,21 @@ func (r *Running) systemd(unit string) {
 	}
 	r.Messages = func(ctx context.Context, since time.Time) string {
 		argv := []string{"/usr/bin/journalctl", "--unit", unit, "--since", fmt.Sprintf("@%d", since.Unix()), "--output", "cat", "--no-pager"}
-		out, _ := program.Run(ctx, argv, nil) // without a journal, the error from before is all
+		out, _ := program.Run(ctx, argv, nil) // Without a journal, there are no messages to add.
 		return out.Stdout
 	}
 }
 
-// ExplainFailedStart returns why haproxy.service has not started since then, in HAProxy's words; "" if it gives no reason.
-// The journal has the reason even if the file is right, as when another program has the port. Without a journal, a test of
-// the package's file may find it.
+// ExplainFailedStart returns why haproxy.service has failed to start since the given time, in HAProxy's words, or "" if it
+// gives no reason. The journal has the reason even if the file is valid, as when another program has the port. Without a
+// journal, `haproxy -c` on the default file may find the reason.
 func ExplainFailedStart(ctx context.Context, since time.Time) string {
 	r := &Running{}
-	r.systemd("haproxy")
-	if said := alerts(r.Messages(ctx, since)); said != "" {
+	r.useSystemdUnit("haproxy")
+	if said := extractAlerts(r.Messages(ctx, since)); said != "" {
 		return said
 	}
-	out, _ := program.Run(ctx, []string{"/usr/sbin/haproxy", "-c", "-f", "/etc/haproxy/haproxy.cfg"}, nil) // Only its words count.
-	return alerts(out.Stderr)
+	// Only the output matters.
+	out, _ := program.Run(ctx, []string{"/usr/sbin/haproxy", "-c", "-f", "/etc/haproxy/haproxy.cfg"}, nil)
+	return extractAlerts(out.Stderr)
 }

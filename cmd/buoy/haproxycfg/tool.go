@@ -10,54 +10,57 @@ import (
 
 // Parts of the patterns below. A sentence may continue on the next line of a comment.
 const (
-	gap      = `[\s#*=-]+`
-	tools    = `(ansible|puppet|chef|salt|saltstack|terraform|cfengine|rudder|juju|confd|consul-template|kolla|octavia|synapse)`
-	document = `(file|config|configuration|\S*\.cfg)`
-	by       = `(by|with|via|using|from|through)`
-	made     = `(managed|maintained|controlled|generated|rendered|templated|deployed|provisioned|configured)`
+	wordGap      = `[\s#*=-]+`
+	toolNames    = `(ansible|puppet|chef|salt|saltstack|terraform|cfengine|rudder|juju|confd|consul-template|kolla|octavia|synapse)`
+	fileWords    = `(file|config|configuration|\S*\.cfg)`
+	byWords      = `(by|with|via|using|from|through)`
+	managedWords = `(managed|maintained|controlled|generated|rendered|templated|deployed|provisioned|configured)`
 )
 
-// Comments that say that a tool writes the file, or a part of it. Only those in clearly need no context: the others may
-// speak of material, and those in atTop speak of the file only if they are above its first section.
+// These patterns match comments that say that a tool writes the file, or a part of it. A match of toolMarkers always counts.
+// A match of the other two does not count if it is about another subject, such as certificates. headerPhrases count only
+// above the first section.
 var (
-	clearly  = pattern(tools+`[\s-]+managed`, `#\s*_(version|md5hash)\s*=`) // the second is the Data Plane API's
-	anywhere = pattern(
-		document+` ((is|was|has|been|being|gets|automatically|auto|dynamically|centrally) )*`+made+` `+by,
-		document+` (is|was|will|gets) (be )?(automatically|auto-?|periodically|regularly) ?\w+ed`,
-		document+` (is|will be|gets|may be) (overwritten|regenerated|replaced|rewritten)`,
-		`(do not|don'?t|never|not to) (manually )?(edit|modify|change|touch|alter) (this|the) `+document,
+	// The Data Plane API writes the second marker.
+	toolMarkers      = compilePhrases(toolNames+`[\s-]+managed`, `#\s*_(version|md5hash)\s*=`)
+	generatedPhrases = compilePhrases(
+		fileWords+` ((is|was|has|been|being|gets|automatically|auto|dynamically|centrally) )*`+managedWords+` `+byWords,
+		fileWords+` (is|was|will|gets) (be )?(automatically|auto-?|periodically|regularly) ?\w+ed`,
+		fileWords+` (is|will be|gets|may be) (overwritten|regenerated|replaced|rewritten)`,
+		`(do not|don'?t|never|not to) (manually )?(edit|modify|change|touch|alter) (this|the) `+fileWords,
 		`(do not|don'?t|never) (edit|modify|change|touch|alter) (it )?(by hand|manually|directly)`,
 		`(changes|edits|modifications)\b[^.]{0,80} (will|may|might|can|would) (be|get) (lost|overwritten|overridden|reverted|discarded|replaced|undone|erased|removed)`,
 		`auto(matic|matical+y|-)? ?generated (file|config|by|section|block)`,
 		`(\{\{.*\}\}|\{%.*%\}|<%.*%>)`,
 	)
-	atTop = pattern(
+	headerPhrases = compilePhrases(
 		`(do not|don'?t|never) (edit|modify|change|touch)\b`,
 		`auto(matic|matical+y|-)? ?(generated|managed|updated)`,
-		`^\W*(this is )?`+made+` `+by,
-		by+` `+tools+`\b`,
+		`^\W*(this is )?`+managedWords+` `+byWords,
+		byWords+` `+toolNames+`\b`,
 	)
-	// material are things that tools write without writing this file, if the comment has just named them. clerks are tools
-	// that write nothing else.
-	material = regexp.MustCompile(`(?i)\b(certificates?|certs?|keys?|ciphers?|lists?|maps?|(tls|ssl) \w+)\W+((is|are|was|were|gets?|automatically|` + made + `)\W+)*$`)
-	clerks   = regexp.MustCompile(`(?i)^\s+(certbot|lego|acme|mozilla|ssl-config|let'?s ?encrypt|openssl)`)
+	// otherSubject matches the text before a phrase that is not about this file, as in "certificates are managed by".
+	// certificateTools matches the text after such a phrase: these tools never write haproxy.cfg.
+	otherSubject     = regexp.MustCompile(`(?i)\b(certificates?|certs?|keys?|ciphers?|lists?|maps?|(tls|ssl) \w+)\W+((is|are|was|were|gets?|automatically|` + managedWords + `)\W+)*$`)
+	certificateTools = regexp.MustCompile(`(?i)^\s+(certbot|lego|acme|mozilla|ssl-config|let'?s ?encrypt|openssl)`)
 )
 
-// pattern matches one of the sentences. Spaces in them match what separates words in a comment.
-func pattern(sentences ...string) *regexp.Regexp {
-	return regexp.MustCompile(`(?im)` + strings.ReplaceAll(strings.Join(sentences, "|"), " ", gap))
+// compilePhrases returns a pattern that matches any of the sentences. A space in a sentence matches whatever separates words
+// in a comment.
+func compilePhrases(sentences ...string) *regexp.Regexp {
+	return regexp.MustCompile(`(?im)` + strings.ReplaceAll(strings.Join(sentences, "|"), " ", wordGap))
 }
 
-// cues are parts of words. Each sentence of clearly and anywhere has one.
+// cues are parts of words for a quick first search. Each sentence of toolMarkers and generatedPhrases contains a cue.
 var cues = strings.Fields("file config .cfg edit modif change touch alter generated {{ {% <% _version _md5hash " +
-	strings.NewReplacer("(", "", ")", "", "|", " ").Replace(tools))
+	strings.NewReplacer("(", "", ")", "", "|", " ").Replace(toolNames))
 
-// longestSentence is over how many lines of comments a sentence may stretch.
-const longestSentence = 5
+// maxSentenceLines is the number of comment lines over which a sentence may stretch.
+const maxSentenceLines = 5
 
-// dropUnrelated replaces the comments that are far from any cue with a full stop. The patterns take more than a second for
-// each megabyte.
-func dropUnrelated(comments []string) {
+// dropUnrelatedComments replaces the comments that are far from any cue with a full stop. This saves time: the patterns take
+// more than a second for each megabyte.
+func dropUnrelatedComments(comments []string) {
 	var written []int
 	for i, comment := range comments {
 		if comment != "" {
@@ -68,7 +71,7 @@ func dropUnrelated(comments []string) {
 	for n, i := range written {
 		lower := strings.ToLower(comments[i])
 		if slices.ContainsFunc(cues, func(cue string) bool { return strings.Contains(lower, cue) }) {
-			for near := max(n-longestSentence, 0); near <= min(n+longestSentence, len(written)-1); near++ {
+			for near := max(n-maxSentenceLines, 0); near <= min(n+maxSentenceLines, len(written)-1); near++ {
 				related[near] = true
 			}
 		}
@@ -80,12 +83,13 @@ func dropUnrelated(comments []string) {
 	}
 }
 
-// tool returns the index of the line that says that a tool writes the file, and what it says; "" if there is none.
-func (f *file) tool() (at int, says string) {
+// findToolComment returns the index of the line that says that a tool writes the file, and the words that say so. says is ""
+// if there is no such line.
+func (f *file) findToolComment() (at int, says string) {
 	comments := make([]string, len(f.lines))
 	first := len(f.lines) // the line where the first section begins
 	for i, l := range f.lines {
-		words, comment := split(l)
+		words, comment := splitWords(l)
 		if len(words) > 0 {
 			first = min(first, i)
 		}
@@ -94,17 +98,17 @@ func (f *file) tool() (at int, says string) {
 		}
 		comments[i] = strings.TrimRight(comment, "\r\n")
 	}
-	dropUnrelated(comments[first:])
+	dropUnrelatedComments(comments[first:])
 	text := strings.Join(comments, "\n") + "\n"
 	top := len(strings.Join(comments[:first], "\n"))
 	for _, search := range []struct {
 		what *regexp.Regexp
 		in   string
-	}{{clearly, text}, {anywhere, text}, {atTop, text[:top]}} {
+	}{{toolMarkers, text}, {generatedPhrases, text}, {headerPhrases, text[:top]}} {
 		for _, found := range search.what.FindAllStringIndex(search.in, -1) {
 			start := strings.LastIndexByte(text[:found[0]], '\n') + 1
-			other := material.MatchString(text[start:found[0]]) || clerks.MatchString(text[found[1]:])
-			if search.what == clearly || !other {
+			other := otherSubject.MatchString(text[start:found[0]]) || certificateTools.MatchString(text[found[1]:])
+			if search.what == toolMarkers || !other {
 				return strings.Count(text[:found[0]], "\n"), oneline.Of(strings.ReplaceAll(text[found[0]:found[1]], "#", " "))
 			}
 		}
@@ -112,9 +116,9 @@ func (f *file) tool() (at int, says string) {
 	return 0, ""
 }
 
-// FindTool returns the number of the line that says that a tool writes a file with # comments, and what it says; "" if there
-// is none.
+// FindTool searches any text with # comments for a line that says that a tool writes the file. It returns the line's number
+// and the words that say so. says is "" if there is no such line.
 func FindTool(text string) (line int, says string) {
-	at, says := (&file{lines: strings.SplitAfter(text, "\n")}).tool()
+	at, says := (&file{lines: strings.SplitAfter(text, "\n")}).findToolComment()
 	return at + 1, says
 }

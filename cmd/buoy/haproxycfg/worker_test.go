@@ -27,27 +27,27 @@ func TestReloadWaitsUntilTheNewWorkerServes(t *testing.T) {
 	})
 	socket := filepath.Join(t.TempDir(), "s")
 	r := &Running{PID: master.Process.Pid, content: "global\n  stats socket " + socket + "\n", Limit: 300 * time.Millisecond}
-	eventually(t, func() bool { return len(r.workers()) == 1 })
+	eventually(t, func() bool { return len(r.listWorkers()) == 1 })
 	var serving atomic.Value
-	serving.Store(r.workers()[0])
+	serving.Store(r.listWorkers()[0])
 	serveInfo(t, socket, &serving)
 
 	accepts := false
 	r.Reload = func(context.Context) error {
-		old := len(r.workers())
+		old := len(r.listWorkers())
 		err := master.Process.Signal(syscall.SIGUSR2)
-		eventually(t, func() bool { return len(r.workers()) > old })
+		eventually(t, func() bool { return len(r.listWorkers()) > old })
 		if accepts {
-			time.AfterFunc(100*time.Millisecond, func() { serving.Store(r.workers()[old]) })
+			time.AfterFunc(100*time.Millisecond, func() { serving.Store(r.listWorkers()[old]) })
 		}
 		return err
 	}
-	if err := r.reload(t.Context(), Plan{}, nil); err == nil || !strings.Contains(err.Error(), "has not taken over") {
+	if err := r.reloadAndWait(t.Context(), Plan{}, nil); err == nil || !strings.Contains(err.Error(), "has not taken over") {
 		t.Errorf("the old worker still serves: %v", err)
 	}
 	accepts, r.Limit = true, time.Minute
-	if err := r.reload(t.Context(), Plan{}, nil); err != nil || serving.Load() != r.workers()[2] {
-		t.Errorf("process %v of %v serves: %v", serving.Load(), r.workers(), err)
+	if err := r.reloadAndWait(t.Context(), Plan{}, nil); err != nil || serving.Load() != r.listWorkers()[2] {
+		t.Errorf("process %v of %v serves: %v", serving.Load(), r.listWorkers(), err)
 	}
 }
 

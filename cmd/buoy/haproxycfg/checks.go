@@ -16,9 +16,10 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// free tests whether HAProxy can listen at the address: if another program does, a reload refuses all clients for seconds.
-func (a address) free() error {
-	for port := int(a.Port()); port <= int(a.last); port++ {
+// checkFree returns an error if HAProxy cannot listen at the address. If another program listens there, a reload would
+// refuse all clients for seconds.
+func (a listenAddress) checkFree() error {
+	for port := int(a.Port()); port <= int(a.lastPort); port++ {
 		at := netip.AddrPortFrom(a.Addr(), uint16(port))
 		switch err := tryBind(at, a.transparent); {
 		case errors.Is(err, unix.EADDRINUSE):
@@ -30,16 +31,16 @@ func (a address) free() error {
 	return nil
 }
 
-// reloads returns an error if HAProxy cannot start now because a line binds to an address that this machine does not have.
-// It has read the file when the machine had it, or another setting.
-func (f *file) reloads() error {
+// checkBindAddresses returns an error if a line binds to an address that this machine does not have, so that HAProxy could
+// not reload. HAProxy may have started while the machine had the address, or while ip_nonlocal_bind was set.
+func (f *file) checkBindAddresses() error {
 	for _, s := range f.sections {
 		for _, b := range s.binds {
-			if !b.addr.IsValid() || b.first == 0 || b.nested || b.has("transparent") {
+			if !b.addr.IsValid() || b.firstPort == 0 || b.conditional || b.hasOption("transparent") {
 				continue
 			}
-			if err := tryBind(netip.AddrPortFrom(b.addr, uint16(b.first)), false); errors.Is(err, unix.EADDRNOTAVAIL) {
-				return remedy.Add(fmt.Errorf("HAProxy cannot reload: line %d binds to %v, which this machine does not have now", b.at+1, b.addr),
+			if err := tryBind(netip.AddrPortFrom(b.addr, uint16(b.firstPort)), false); errors.Is(err, unix.EADDRNOTAVAIL) {
+				return remedy.Add(fmt.Errorf("HAProxy cannot reload: line %d binds to %v, which this machine does not have now", b.index+1, b.addr),
 					"add the word transparent to that line, then try again")
 			}
 		}
@@ -47,8 +48,8 @@ func (f *file) reloads() error {
 	return nil
 }
 
-// tryBind binds a socket to the address as HAProxy does, whose own sockets do not matter, because they share their ports. It
-// does not listen: a client could connect.
+// tryBind binds a socket to the address with HAProxy's options. HAProxy's own sockets cause no conflict, because they use
+// SO_REUSEPORT. The socket does not listen, because a client could connect to it.
 func tryBind(to netip.AddrPort, transparent bool) error {
 	family, at := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()})
 	if to.Addr().Is4() {
@@ -70,25 +71,26 @@ func tryBind(to netip.AddrPort, transparent bool) error {
 	return errors.Join(err, unix.Bind(fd, at))
 }
 
-// verify returns an error if HAProxy does not do what the plan needs of it. The socket is tested only with socket, because
-// that may take another process.
-func (p *Plan) verify(ctx context.Context, socket bool) error {
-	for _, a := range p.listen { // of a range, HAProxy takes all ports or none
-		if !listens(ctx, a.AddrPort) {
+// checkInEffect returns an error if the running HAProxy does not do what the plan needs. The stats socket is checked only if
+// withSocket is set, because that check may start a process.
+func (p *Plan) checkInEffect(ctx context.Context, withSocket bool) error {
+	for _, a := range p.newListeners {
+		// The first port is enough: HAProxy binds all ports of a range or none.
+		if !acceptsConnections(ctx, a.AddrPort) {
 			return fmt.Errorf("HAProxy does not listen at %v", a.AddrPort)
 		}
 	}
-	if socket && p.Socket != "" && !p.usable(p.Socket) {
+	if withSocket && p.Socket != "" && !p.canOpenSocket(p.Socket) {
 		return fmt.Errorf("the daemon's user cannot open %s", p.Socket)
 	}
 	if p.Monitor != "" {
-		return ask(ctx, p.Monitor)
+		return requestMonitor(ctx, p.Monitor)
 	}
 	return nil
 }
 
-// ask requests the monitor URL.
-func ask(ctx context.Context, url string) error {
+// requestMonitor returns an error unless HAProxy answers at the monitor URL. Status 503 counts as an answer.
+func requestMonitor(ctx context.Context, url string) error {
 	if address, ok := strings.CutPrefix(url, "tcp://"); ok {
 		return network.Connect(ctx, address)
 	}
@@ -112,11 +114,11 @@ func ask(ctx context.Context, url string) error {
 	return nil
 }
 
-// listens reports whether a port is open, also if HAProxy then closes the connection. At an address that this machine does
-// not have, as a floating one, a connection would reach another machine, so the kernel has to know.
-func listens(ctx context.Context, at netip.AddrPort) bool {
+// acceptsConnections reports whether a port is open, even if HAProxy then resets the connection. If this machine lacks the
+// address, as with a floating IP, a connection would reach another machine, so the kernel's sockets are queried instead.
+func acceptsConnections(ctx context.Context, at netip.AddrPort) bool {
 	if !network.IsOwn(at.Addr()) {
-		return bound(at)
+		return hasListeningSocket(at)
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -124,8 +126,9 @@ func listens(ctx context.Context, at netip.AddrPort) bool {
 	return err == nil || errors.Is(err, unix.ECONNRESET)
 }
 
-// bound reports whether a socket of this machine listens at the address, or the kernel cannot tell.
-func bound(at netip.AddrPort) bool {
+// hasListeningSocket reports whether a socket of this machine listens at the address. It also reports true if the kernel
+// cannot be queried.
+func hasListeningSocket(at netip.AddrPort) bool {
 	sockets, err := network.OpenSockets()
 	if err != nil {
 		return true
@@ -135,31 +138,31 @@ func bound(at netip.AddrPort) bool {
 	return err != nil || listening
 }
 
-// local returns where this machine reaches the first port of the bind; without an address if that is not known.
-func (b bind) local() netip.AddrPort {
+// dialAddress returns where this machine reaches the first port of the bind. The address is invalid if it is unknown.
+func (b bind) dialAddress() netip.AddrPort {
 	ip := b.addr
 	switch {
-	case b.all(loopback):
+	case b.isWildcardFor(loopback):
 		ip = loopback
 	case b.addr.IsUnspecified():
 		ip = netip.IPv6Loopback()
 	}
-	return netip.AddrPortFrom(ip, uint16(b.first))
+	return netip.AddrPortFrom(ip, uint16(b.firstPort))
 }
 
-// skipped reports whether HAProxy has not read the line: it is within .if, and its port is closed.
-func (b bind) skipped() bool {
-	at := b.local()
-	return b.nested && b.first > 0 && at.Addr().IsValid() && !bound(at)
+// isSkipped reports whether HAProxy has skipped the bind line: the line is within .if, and its port is closed.
+func (b bind) isSkipped() bool {
+	at := b.dialAddress()
+	return b.conditional && b.firstPort > 0 && at.Addr().IsValid() && !hasListeningSocket(at)
 }
 
-// listening returns the addresses of the file where HAProxy listens now.
-func (r *Running) listening(ctx context.Context, f *file) (all []netip.AddrPort) {
+// findOpenAddresses returns the addresses of the file where HAProxy listens now.
+func (r *Running) findOpenAddresses(ctx context.Context, f *file) (all []netip.AddrPort) {
 	seen := map[netip.AddrPort]bool{}
 	for _, s := range f.sections {
 		for _, b := range s.binds {
-			at := b.local()
-			if at.Addr().IsValid() && !seen[at] && listens(ctx, at) {
+			at := b.dialAddress()
+			if at.Addr().IsValid() && !seen[at] && acceptsConnections(ctx, at) {
 				all = append(all, at)
 			}
 			seen[at] = true
