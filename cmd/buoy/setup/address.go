@@ -17,26 +17,27 @@ import (
 func (s *Setup) chooseAddresses(ctx context.Context, m *facts, a *account) ([]assigner.Address, error) {
 	usable := slices.DeleteFunc(slices.Clone(a.addresses), func(x assigner.Address) bool { return !x.Here || x.Blocked })
 	if len(s.IPs) > 0 {
-		return named(usable, s.IPs, m)
+		return findNamedAddresses(usable, s.IPs, m)
 	}
 	if len(usable) == 0 {
-		return nil, noAddress(m, a.addresses)
+		return nil, explainNoAddress(m, a.addresses)
 	}
-	// Those that are here come first, and an IPv4 address before its IPv6 companion.
-	slices.SortStableFunc(usable, func(x, y assigner.Address) int { return order(x, m) - order(y, m) })
+	// Addresses that are here come first. The sort is stable, so an IPv4 address stays before its IPv6 companion.
+	slices.SortStableFunc(usable, func(x, y assigner.Address) int { return rankAddress(x, m) - rankAddress(y, m) })
 	var lines []string
 	for _, x := range usable {
-		lines = append(lines, fmt.Sprintf("%s, %s", x.IP, whereabouts(x, m)))
+		lines = append(lines, fmt.Sprintf("%s, %s", x.IP, describeHolder(x, m)))
 	}
-	i, err := s.chooseLine(ctx, "Which address should buoy manage?", lines, "--ip")
+	i, err := s.promptForChoice(ctx, "Which address should buoy manage?", lines, "--ip")
 	if err != nil {
 		return nil, err
 	}
 	return usable[i : i+1], nil
 }
 
-// order sorts addresses by how likely they are meant.
-func order(a assigner.Address, m *facts) int {
+// rankAddress returns a lower number the likelier it is that the operator means the address: here, then free, then
+// elsewhere.
+func rankAddress(a assigner.Address, m *facts) int {
 	switch a.Holder {
 	case m.place.Instance:
 		return 0
@@ -46,7 +47,7 @@ func order(a assigner.Address, m *facts) int {
 	return 2
 }
 
-func whereabouts(a assigner.Address, m *facts) string {
+func describeHolder(a assigner.Address, m *facts) string {
 	switch a.Holder {
 	case m.place.Instance:
 		return "here"
@@ -56,8 +57,8 @@ func whereabouts(a assigner.Address, m *facts) string {
 	return "at " + m.cloud.Noun + " " + a.Holder
 }
 
-// named returns the addresses of --ip.
-func named(usable []assigner.Address, ips []netip.Addr, m *facts) (all []assigner.Address, err error) {
+// findNamedAddresses returns the addresses that --ip names, or an error if any of them is not usable.
+func findNamedAddresses(usable []assigner.Address, ips []netip.Addr, m *facts) (all []assigner.Address, err error) {
 	for _, ip := range ips {
 		i := slices.IndexFunc(usable, func(a assigner.Address) bool { return a.IP == ip })
 		if i < 0 {
@@ -68,8 +69,8 @@ func named(usable []assigner.Address, ips []netip.Addr, m *facts) (all []assigne
 	return all, nil
 }
 
-// noAddress says why there is none to choose.
-func noAddress(m *facts, all []assigner.Address) error {
+// explainNoAddress returns the error for an account that has no usable floating IP, and names the IPs in other regions.
+func explainNoAddress(m *facts, all []assigner.Address) error {
 	err := fmt.Errorf("this account has no floating IP in %s", m.place.Region)
 	var elsewhere []string
 	for _, a := range all {
@@ -83,31 +84,31 @@ func noAddress(m *facts, all []assigner.Address) error {
 	return remedy.Add(err, "create one in %s's console, then try again", m.cloud.Title)
 }
 
-// mayTake finds out who has the address. If that is a member of a cluster, this machine should join it. If it is any other
-// machine, the operator decides.
-func (s *Setup) mayTake(ctx context.Context, m *facts, a *account, x assigner.Address) error {
+// confirmTakingAddress says where the address is, and returns nil if buoy may move it here. If a member of a cluster has it,
+// the error tells the operator to join that cluster. If any other machine has it, the operator decides.
+func (s *Setup) confirmTakingAddress(ctx context.Context, m *facts, a *account, x assigner.Address) error {
 	switch x.Holder {
 	case m.place.Instance:
-		s.say("The floating IP %s is here. buoy will keep it on a healthy balancer.", x.IP)
+		s.printText("The floating IP %s is here. buoy will keep it on a healthy balancer.", x.IP)
 		return nil
 	case "":
-		s.say("The floating IP %s is free. buoy will move it here.", x.IP)
+		s.printText("The floating IP %s is free. buoy will move it here.", x.IP)
 		return nil
 	}
-	holder := a.machine(ctx, x.Holder)
+	holder := a.findInstance(ctx, x.Holder)
 	if !s.TakeOver {
-		if err := s.findCluster(ctx, x.IP, holder); err != nil {
+		if err := s.checkHolderRunsNoBuoy(ctx, x.IP, holder); err != nil {
 			return err
 		}
 	}
-	s.say("%s is at %s %s (%s). buoy will move it here,\nwhich cuts the connections of its clients.",
+	s.printText("%s is at %s %s (%s). buoy will move it here,\nwhich cuts the connections of its clients.",
 		x.IP, m.cloud.Noun, x.Holder, holder.Name)
-	return s.goOn(ctx, "Continue?", false)
+	return s.confirmOrStop(ctx, "Continue?", false)
 }
 
-// findCluster returns an error if the machine that has ip runs buoy.
-func (s *Setup) findCluster(ctx context.Context, ip netip.Addr, holder assigner.Instance) error {
-	defer s.notice("asking %s whether it runs buoy", holder.Name)()
+// checkHolderRunsNoBuoy returns an error if the machine that has ip runs buoy. The remedy is to join its cluster.
+func (s *Setup) checkHolderRunsNoBuoy(ctx context.Context, ip netip.Addr, holder assigner.Instance) error {
+	defer s.printIfSlow("asking %s whether it runs buoy", holder.Name)()
 	for _, at := range holder.Addresses {
 		if !config.IsPrivate(at) || at == ip {
 			continue

@@ -10,9 +10,9 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// findCode finds out whether this machine joins a cluster. One question asks for the code, and for what the first
-// machine needs instead: an API token, or on an own network the address to share, for which planLayer2 asks.
-func (s *Setup) findCode(ctx context.Context, m *facts) (err error) {
+// readCodeOrToken gets the invitation code, which decides whether this machine joins a cluster. The same prompt accepts an
+// API token, which the first machine needs instead. Without a cloud, planLayer2 prompts for the code or an address.
+func (s *Setup) readCodeOrToken(ctx context.Context, m *facts) (err error) {
 	if s.CodeFile != "" {
 		s.code, err = s.readSecret(s.CodeFile)
 		return err
@@ -23,7 +23,7 @@ func (s *Setup) findCode(ctx context.Context, m *facts) (err error) {
 	if m.haproxy != nil && m.cloud.Name == "" && !s.keepalivedRuns(ctx) {
 		return nil
 	}
-	if m.haproxy == nil || m.cloud.Name == "" || exists(s.secretFile(m.cloud.TokenFile)) {
+	if m.haproxy == nil || m.cloud.Name == "" || fileExists(s.pathBesideConfig(m.cloud.TokenFile)) {
 		prompt := "Code from another balancer (Enter: this is the first): "
 		if m.haproxy == nil {
 			prompt = "Code from a balancer: "
@@ -31,7 +31,7 @@ func (s *Setup) findCode(ctx context.Context, m *facts) (err error) {
 		s.code, err = s.Terminal.Secret(ctx, prompt, "--code-file")
 		return err
 	}
-	s.say("Paste the code that another balancer has printed. On the first one, paste an API\ntoken of %s, %s.", m.cloud.Title, m.cloud.Rights)
+	s.printText("Paste the code that another balancer has printed. On the first one, paste an API\ntoken of %s, %s.", m.cloud.Title, m.cloud.Rights)
 	var answer string
 	for err == nil && answer == "" {
 		answer, err = s.Terminal.Secret(ctx, "Code or API token: ", "--code-file")
@@ -44,22 +44,25 @@ func (s *Setup) findCode(ctx context.Context, m *facts) (err error) {
 	return err
 }
 
-// looksLikeCode reports whether an answer is a code, perhaps a mistyped one. No token and no address has "-", "@" or a space.
+// looksLikeCode reports whether an answer is a code, even a mistyped code. Tokens and addresses contain no "-", "@" or
+// space.
 func looksLikeCode(answer string) bool {
 	return strings.ContainsAny(answer, "-@ ") || peernet.IsCode(answer)
 }
 
-// redeem returns the answer to the code. It asks until a member takes one.
-func (s *Setup) redeem(ctx context.Context, m *facts) (answer peernet.InviteAnswer, err error) {
+// redeemCode exchanges the code for the cluster's configuration and secrets. If the member refuses the code, it prompts for
+// another code.
+func (s *Setup) redeemCode(ctx context.Context, m *facts) (answer peernet.InviteAnswer, err error) {
 	prompt := "Code (for a new one, run there: sudo buoy invite): "
 	for {
 		if s.code == "" && s.CodeFile == "" {
-			if s.code, err = s.Terminal.Secret(ctx, prompt, "--code-file"); err != nil {
+			s.code, err = s.Terminal.Secret(ctx, prompt, "--code-file")
+			if err != nil {
 				return answer, err
 			}
 		}
 		member := cmp.Or(s.Join, peernet.AddressIn(s.code))
-		answer, err = s.ask(ctx, m, member)
+		answer, err = s.sendCode(ctx, m, member)
 		if err == nil {
 			s.Join = member
 			return answer, nil
@@ -69,16 +72,17 @@ func (s *Setup) redeem(ctx context.Context, m *facts) (answer peernet.InviteAnsw
 			return answer, err
 		}
 		fact, advice := remedy.Split(err)
-		s.say("%s", sentence(fact))
+		s.printText("%s", formatSentence(fact))
 		if advice != "" {
-			s.say("%s", sentence(advice))
+			s.printText("%s", formatSentence(advice))
 		}
-		s.code, prompt = "", "Code: "
+		s.code = ""
+		prompt = "Code: "
 	}
 }
 
-// ask sends the code to a member.
-func (s *Setup) ask(ctx context.Context, m *facts, member string) (peernet.InviteAnswer, error) {
-	defer s.notice("waiting for %s to answer", member)()
-	return peernet.Redeem(ctx, member, s.code, peernet.InviteRequest{Role: m.role(), Name: m.name})
+// sendCode sends the code to a member, and returns the member's answer.
+func (s *Setup) sendCode(ctx context.Context, m *facts, member string) (peernet.InviteAnswer, error) {
+	defer s.printIfSlow("waiting for %s to answer", member)()
+	return peernet.Redeem(ctx, member, s.code, peernet.InviteRequest{Role: m.configRole(), Name: m.name})
 }

@@ -1,8 +1,8 @@
 // Package setup is `buoy setup`: it makes a machine with HAProxy and the package a member of a cluster.
 //
-// It first finds out all that it can without an answer ([facts]), then asks for the rest, and makes a [plan]. After one
-// question for all changes, it carries the plan out. Each step is skipped if its result is there already. So a second run,
-// and a run after an interruption, are the same code.
+// It first gathers the [facts] that need no prompt, then prompts for the rest, and makes a [plan]. After one confirmation
+// for all changes, it applies the plan. Each step is skipped if its result exists already, so a second run and a run after
+// an interruption use the same code. On a machine that is a member already, setup offers repairs instead.
 //
 // setup never writes to the cloud: only the daemon does.
 package setup

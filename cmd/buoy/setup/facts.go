@@ -21,9 +21,9 @@ import (
 
 // facts is what setup finds out about this machine.
 type facts struct {
-	cloud   clouds.Cloud // the zero one: none
+	cloud   clouds.Cloud // the zero Cloud if the machine is in no known cloud
 	place   assigner.Place
-	inCloud bool // a metadata service answers, even if buoy does not know its cloud
+	inCloud bool // whether a metadata service answers, even of a cloud that buoy does not know
 	name    string
 	private netip.Addr
 	haproxy *haproxycfg.Running // nil on a witness
@@ -33,33 +33,40 @@ type facts struct {
 
 func (m *facts) isMember() bool { return m.status != nil && len(m.status.Members) > 0 }
 
-// look finds out what it can without a question. An error says what is missing before anything can begin.
-func (s *Setup) look(ctx context.Context) (*facts, error) {
+// gatherFacts returns the facts about this machine. It prompts only for a name or a private address that it cannot find. An
+// error says which prerequisite is missing.
+func (s *Setup) gatherFacts(ctx context.Context) (*facts, error) {
 	m := &facts{}
 	var err error
-	if s.daemonUID, err = s.Machine.findOwner(s.Print); err != nil {
+	s.daemonUID, err = s.Machine.findDaemonUID(s.Print)
+	if err != nil {
 		return nil, err
 	}
-	if m.config, err = readConfig(s.Config); err != nil {
+	m.config, err = readConfig(s.Config)
+	if err != nil {
 		return nil, err
 	}
 	if status, err := s.Client().Status(ctx); err == nil {
 		m.status = &status
 	}
 	if m.config != nil {
-		m.name, m.private, m.cloud = m.config.Node.ID, m.config.Node.Advertise.Addr(), clouds.Of(m.config.Provider.Kind)
+		m.name = m.config.Node.ID
+		m.private = m.config.Node.Advertise.Addr()
+		m.cloud = clouds.Of(m.config.Provider.Kind)
 		return m, s.findHAProxy(m)
 	}
 	if m.isMember() {
 		return nil, s.explainLostConfig(*m.status)
 	}
-	found := s.notice("looking for the metadata service of a cloud")
+	stopNotice := s.printIfSlow("looking for the metadata service of a cloud")
 	m.cloud, m.place, m.inCloud = s.Machine.findCloud(ctx)
-	found()
-	if m.name, err = s.findName(ctx, m); err != nil {
+	stopNotice()
+	m.name, err = s.findName(ctx, m)
+	if err != nil {
 		return nil, err
 	}
-	if m.private, err = s.findPrivate(ctx, m); err != nil {
+	m.private, err = s.findPrivateAddr(ctx, m)
+	if err != nil {
 		return nil, err
 	}
 	if m.status == nil {
@@ -67,25 +74,25 @@ func (s *Setup) look(ctx context.Context) (*facts, error) {
 			return nil, err
 		}
 	}
-	s.introduce(m)
+	s.printMachine(m)
 	if err := s.findHAProxy(m); err != nil {
 		return nil, err
 	}
 	if m.haproxy != nil {
-		ports := m.haproxy.Propose(s.forHAProxy(m, nil)).Ports
+		ports := m.haproxy.Propose(s.newHAProxyHost(m, nil)).Ports
 		if len(ports) == 0 {
 			return nil, errNoSite
 		}
-		s.say("HAProxy serves clients on %s.", portList(ports))
+		s.printText("HAProxy serves clients on %s.", describePorts(ports))
 	}
 	return m, nil
 }
 
-// errNoSite is for a HAProxy that has nothing to serve yet.
+// errNoSite means that haproxy.cfg has no frontend that serves clients.
 var errNoSite = remedy.Add(errors.New("HAProxy serves no clients yet: haproxy.cfg has no frontend with a backend; nothing was changed"),
 	"add your site to it, then try again")
 
-// readConfig returns the configuration at path; nil if it is still the one of the package, or missing.
+// readConfig returns the configuration at path, or nil if the file is missing or is still the package's template.
 func readConfig(path string) (*config.Config, error) {
 	text, err := textfile.Read(path, textfile.MaxConfig)
 	if errors.Is(err, os.ErrNotExist) || err == nil && config.IsTemplate(text) {
@@ -94,17 +101,17 @@ func readConfig(path string) (*config.Config, error) {
 	return config.Load(path)
 }
 
-// introduce says which machine this is.
-func (s *Setup) introduce(m *facts) {
+// printMachine prints the machine's name, its place in the cloud and its private address.
+func (s *Setup) printMachine(m *facts) {
 	where := fmt.Sprintf("This is %s", m.name)
 	if m.cloud.Name != "" {
 		where = fmt.Sprintf("This is %s %s (%s) in %s", m.cloud.Noun, m.place.Instance, m.name, m.place.Region)
 	}
-	s.say("%s. Its private address is %s.", where, m.private)
+	s.printText("%s. Its private address is %s.", where, m.private)
 }
 
-// portList returns ports in words.
-func portList(ports []uint16) string {
+// describePorts returns ports in words, such as "port 80" or "the ports 80 and 443".
+func describePorts(ports []uint16) string {
 	if len(ports) == 1 {
 		return fmt.Sprintf("port %d", ports[0])
 	}
@@ -116,7 +123,7 @@ func portList(ports []uint16) string {
 	return "the ports " + strings.Join(all[:last], ", ") + " and " + all[last]
 }
 
-// findHAProxy finds the load balancer. Without one, the machine can only be a witness.
+// findHAProxy sets m.haproxy to the running HAProxy. Without HAProxy, the machine can only be a witness.
 func (s *Setup) findHAProxy(m *facts) (err error) {
 	if s.Witness || m.config != nil && !usesHAProxy(m.config) {
 		return nil
@@ -129,19 +136,19 @@ func (s *Setup) findHAProxy(m *facts) (err error) {
 	case m.isMember(): // The doctor says what is wrong, and setup may repair it.
 		return nil
 	case errors.Is(err, errStopped):
-		s.say("HAProxy is installed, but does not run. Check its configuration and start\nit, then try again:\n\n" +
+		s.printText("HAProxy is installed, but does not run. Check its configuration and start\nit, then try again:\n\n" +
 			"    sudo haproxy -c -f /etc/haproxy/haproxy.cfg\n    sudo systemctl start haproxy\n")
-		return errNothing
+		return errNothingChanged
 	case !errors.Is(err, haproxycfg.ErrNone):
 		return remedy.Add(err, "write the files by hand: /usr/share/doc/buoy/docs/by-hand.md")
 	case m.config != nil && s.Join == "":
 		return errNoHAProxy
 	}
-	s.say("There is no HAProxy here: this machine can only be a witness, which votes.")
+	s.printText("There is no HAProxy here: this machine can only be a witness, which votes.")
 	return nil
 }
 
-// errNoHAProxy is for a machine that is to begin a cluster.
+// errNoHAProxy means that a machine without HAProxy was to create a cluster.
 var errNoHAProxy = remedy.Add(errors.New("there is no HAProxy here, and a cluster begins on a balancer; nothing was changed"),
 	`install it with "apt install haproxy", and add your site; for nginx, Traefik and Envoy: /usr/share/doc/buoy/docs/other-balancers.md`)
 
@@ -153,7 +160,8 @@ func usesHAProxy(c *config.Config) bool {
 func (s *Setup) findName(ctx context.Context, m *facts) (name string, err error) {
 	host, _ := os.Hostname()
 	for _, full := range []string{s.Name, m.place.Name, host} {
-		if name, _, _ = strings.Cut(full, "."); config.NodeID.MatchString(name) && name != "localhost" {
+		name, _, _ = strings.Cut(full, ".")
+		if config.NodeID.MatchString(name) && name != "localhost" {
 			return name, nil
 		}
 		if full != "" && full == s.Name {
@@ -166,8 +174,8 @@ func (s *Setup) findName(ctx context.Context, m *facts) (name string, err error)
 	return name, err
 }
 
-// findPrivate returns the address at which the other members reach this machine.
-func (s *Setup) findPrivate(ctx context.Context, m *facts) (netip.Addr, error) {
+// findPrivateAddr returns the address at which the other members reach this machine.
+func (s *Setup) findPrivateAddr(ctx context.Context, m *facts) (netip.Addr, error) {
 	if s.Listen.IsUnspecified() || s.Listen.IsLoopback() {
 		return netip.Addr{}, fmt.Errorf("--listen %s: other machines cannot reach this one there; name its private address", s.Listen)
 	}
@@ -185,23 +193,25 @@ func (s *Setup) findPrivate(ctx context.Context, m *facts) (netip.Addr, error) {
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	private := privateAmong(own, s.virtualAddresses(ctx, m))
+	private := filterPrivateAddrs(own, s.findKeepalivedAddresses(ctx, m))
 	if len(private) == 0 {
 		return netip.Addr{}, remedy.Add(errors.New("this machine has no private address, and members need one"), "set one with --listen")
 	}
-	i, err := s.chooseLine(ctx, "At which address do the other machines reach this one?", private, "--listen")
+	i, err := s.promptForChoice(ctx, "At which address do the other machines reach this one?", private, "--listen")
 	if err != nil {
 		return netip.Addr{}, err
 	}
 	return netip.ParseAddr(private[i])
 }
 
-// privateAmong returns the private addresses without those that move: IPv4, or else IPv6.
-func privateAmong(own []netip.Prefix, moving []netip.Addr) []string {
+// filterPrivateAddrs returns the machine's private IPv4 addresses or, if there are none, its private IPv6 addresses. It
+// leaves out the addresses in moving, which keepalived moves between machines.
+func filterPrivateAddrs(own []netip.Prefix, moving []netip.Addr) []string {
 	var v4, v6 []string
 	for _, p := range own {
 		switch a := p.Addr(); {
 		case !a.IsPrivate() || slices.Contains(moving, a):
+			continue
 		case a.Is4():
 			v4 = append(v4, a.String())
 		default:
@@ -214,7 +224,8 @@ func privateAmong(own []netip.Prefix, moving []netip.Addr) []string {
 	return v4
 }
 
-// forHAProxy returns what package haproxycfg has to know. arrival are the addresses at which the floating IPs arrive.
-func (s *Setup) forHAProxy(m *facts, arrival []netip.Addr) haproxycfg.Host {
-	return haproxycfg.Host{Private: m.private, LocalAddrs: arrival, Usable: s.Machine.mayOpen, SocketDir: socketDir()}
+// newHAProxyHost returns what package haproxycfg has to know about this machine. localAddrs are the addresses at which
+// packets for the floating IPs arrive.
+func (s *Setup) newHAProxyHost(m *facts, localAddrs []netip.Addr) haproxycfg.Host {
+	return haproxycfg.Host{Private: m.private, LocalAddrs: localAddrs, Usable: s.Machine.canDaemonOpen, SocketDir: findSocketDir()}
 }

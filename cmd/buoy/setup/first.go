@@ -11,8 +11,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// firstCluster is the name of a cluster that nobody has named.
-const firstCluster = "web"
+// defaultClusterName is the name that setup gives to a new cluster.
+const defaultClusterName = "web"
 
 // planFirst returns the plan for the first machine of a cluster.
 func (s *Setup) planFirst(ctx context.Context, m *facts) (*plan, error) {
@@ -38,28 +38,28 @@ func (s *Setup) planFirst(ctx context.Context, m *facts) (*plan, error) {
 	}
 	var ips []netip.Addr
 	for _, x := range chosen {
-		if err := s.mayTake(ctx, m, a, x); err != nil {
+		if err := s.confirmTakingAddress(ctx, m, a, x); err != nil {
 			return nil, err
 		}
 		ips = append(ips, x.IP)
 	}
 	p := &plan{}
-	s.addFile(p, m.cloud.TokenFile, a.token)
-	return p, p.compose(ctx, s, m, sharedText(ips, m.cloud.Name+": {}"))
+	s.planSecretFile(p, m.cloud.TokenFile, a.token)
+	return p, p.composeFiles(ctx, s, m, formatSharedConfig(ips, m.cloud.Name+": {}"))
 }
 
-// sharedText returns what all machines of a new cluster have in common.
-func sharedText(ips []netip.Addr, provider string) string {
+// formatSharedConfig returns the part of buoy.yaml that all machines of a new cluster have in common.
+func formatSharedConfig(ips []netip.Addr, provider string) string {
 	var list []string
 	for _, ip := range ips {
 		list = append(list, fmt.Sprintf("%q", ip))
 	}
-	return fmt.Sprintf("cluster: %s\nfloating_ips: [%s]\nprovider:\n  %s\n", firstCluster, strings.Join(list, ", "), provider)
+	return fmt.Sprintf("cluster: %s\nfloating_ips: [%s]\nprovider:\n  %s\n", defaultClusterName, strings.Join(list, ", "), provider)
 }
 
-// addFile plans a file with a secret, unless it is there already.
-func (s *Setup) addFile(p *plan, name, text string) {
-	path := s.secretFile(name)
+// planSecretFile adds a file with a secret to the plan, unless the file has this content already.
+func (s *Setup) planSecretFile(p *plan, name, text string) {
+	path := s.pathBesideConfig(name)
 	if old, err := s.readSecret(path); err != nil || old != text {
 		p.files = append(p.files, peernet.InviteFile{Path: path, Text: text + "\n"})
 	}

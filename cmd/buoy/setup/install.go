@@ -11,20 +11,20 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 )
 
-// Options are the flags. Without a terminal, they replace the answers.
+// Options are the command's flags. Without a terminal, they replace the answers to the prompts.
 type Options struct {
-	Join      string       // host:port of a member; "": the code has it, or this is the first machine
-	Name      string       // of this machine
-	Listen    netip.Addr   // its address for the other members
+	Join      string       // host:port of a member; "" if the code has it, or if this is the first machine
+	Name      string       // the name of this machine
+	Listen    netip.Addr   // the address at which the other members reach this machine
 	IPs       []netip.Addr // the floating IPs
-	Witness   bool         // it only votes
-	TakeOver  bool         // it begins a cluster even if another machine has the address
-	Layer2    bool         // it shares an address of its network even in a cloud that buoy does not know
-	Replace   bool         // it takes the place of the member of its name
-	TokenFile string       // "-": standard input
-	CodeFile  string       // likewise
-	NoToken   bool         // the next machine gets no token
-	Yes       bool         // do not ask whether to go on
+	Witness   bool         // join as a member that only votes
+	TakeOver  bool         // create a cluster even if another machine has the address
+	Layer2    bool         // share an address of the network even in a cloud that buoy does not know
+	Replace   bool         // take the place of the member with the same name
+	TokenFile string       // the file with the API token; "-" for standard input
+	CodeFile  string       // the file with the code; "-" for standard input
+	NoToken   bool         // do not pass the API token on to the next machine
+	Yes       bool         // do not prompt for confirmation
 	Print     bool         // change nothing
 }
 
@@ -38,63 +38,62 @@ type Setup struct {
 	Client   func() Daemon
 	Machine  Machine
 
-	daemonUID   int    // owns the secrets
+	daemonUID   int    // the daemon's user, who owns the secrets
 	haproxyFile string // the path of haproxy.cfg
-	code        string // of buoy invite; "": not known yet
-	token       string // likewise, for the cloud's API
+	code        string // the code from `buoy invite`; "" until it is known
+	token       string // the API token that was typed in place of a code, or ""
 }
 
-// errNothing ends a run in which the operator has decided not to go on.
-var errNothing = errors.New("nothing was changed")
+// errNothingChanged ends a run in which the operator has decided not to go on.
+var errNothingChanged = errors.New("nothing was changed")
 
-// Run makes this machine a member, or adds what it lacks as one.
+// Run makes this machine a member. If it is a member already, Run offers the repairs that it needs.
 func (s *Setup) Run(ctx context.Context) error {
-	m, err := s.look(ctx)
+	m, err := s.gatherFacts(ctx)
 	if err != nil {
 		return err
 	}
 	if m.isMember() {
-		return errors.Join(s.forgetJoin(), s.complete(ctx, m))
+		return errors.Join(s.forgetJoin(), s.repairMember(ctx, m))
 	}
-	p, err := s.plan(ctx, m)
+	p, err := s.makePlan(ctx, m)
 	if err != nil {
 		return err
 	}
-	if err := s.confirm(ctx, p); err != nil || s.Print {
+	if err := s.confirmPlan(ctx, p); err != nil || s.Print {
 		return err
 	}
-	return s.carryOut(ctx, m, p)
+	return s.applyPlan(ctx, m, p)
 }
 
-// plan returns all that is to be changed here, after the questions that this takes.
-func (s *Setup) plan(ctx context.Context, m *facts) (*plan, error) {
+// makePlan prompts for what is still unknown, and returns all changes that this machine needs.
+func (s *Setup) makePlan(ctx context.Context, m *facts) (*plan, error) {
 	interrupted, err := s.resumeJoin(m)
 	if err != nil {
 		return nil, err
 	}
-	if m.config != nil && !s.isElsewhere(ctx, m) {
-		return s.planFiles(ctx, m)
+	if m.config != nil && !s.belongsToOtherCluster(ctx, m) {
+		return s.planWithExistingConfig(ctx, m)
 	}
-	if !interrupted || s.CodeFile != "" { // Otherwise planJoin asks for the code, and for nothing else.
-		if err := s.findCode(ctx, m); err != nil {
+	if !interrupted || s.CodeFile != "" {
+		// An interrupted join skips this prompt: planJoin prompts for the code, and accepts no token.
+		if err := s.readCodeOrToken(ctx, m); err != nil {
 			return nil, err
 		}
 	}
-	switch {
-	case interrupted || s.Join != "" || s.code != "":
+	if interrupted || s.Join != "" || s.code != "" {
 		return s.planJoin(ctx, m)
-	default:
-		return s.planFirst(ctx, m)
 	}
+	return s.planFirst(ctx, m)
 }
 
-// say prints a line for people, or several. A line that is too long for the terminal is broken between words, unless it is
-// indented, and never within double quotes.
-func (s *Setup) say(format string, args ...any) {
+// printText prints one or more lines for people. A line that is too long for the terminal is broken between words, unless it
+// is indented, and never within double quotes.
+func (s *Setup) printText(format string, args ...any) {
 	output.Entry(s.Out, "", fmt.Sprintf(format, args...))
 }
 
-func voters(n int) string {
+func describeVoters(n int) string {
 	if n == 1 {
 		return "1 voter"
 	}

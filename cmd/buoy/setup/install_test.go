@@ -71,7 +71,7 @@ func TestRefusedTokens(t *testing.T) {
 		"this token lacks droplet:read (403); create one with the scope reserved_ip:update": {Status: 403, Scope: "droplet:read"},
 		"this token lacks rights (403); create one with the scope":                          {Status: 403},
 	} {
-		if got := explain(droplet(), &refusal).Error(); !strings.HasPrefix(got, want) {
+		if got := explainAPIError(droplet(), &refusal).Error(); !strings.HasPrefix(got, want) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -80,15 +80,15 @@ func TestRefusedTokens(t *testing.T) {
 // TestComposedWitness: what a witness gets is a whole configuration, and needs nothing of the cloud.
 func TestComposedWitness(t *testing.T) {
 	s, _ := newSetup(t, Options{Witness: true, Join: "10.114.0.3:7400"})
-	p := &plan{do: join}
-	if err := p.compose(t.Context(), s, droplet(), "cluster: web\ntiming: wan\n"); err != nil {
+	p := &plan{action: actionJoin}
+	if err := p.composeFiles(t.Context(), s, droplet(), "cluster: web\ntiming: wan\n"); err != nil {
 		t.Fatal(err)
 	}
 	c, err := config.Parse(s.Config, []byte(p.config))
 	if err != nil || c.Node.Role != config.RoleWitness || c.Node.ID != "lb1" || c.Node.Listen.String() != "10.114.0.2:7400" {
 		t.Errorf("%+v, %v\n%s", c, err, p.config)
 	}
-	if got := strings.Join(s.steps(p), ", "); got != "enable and start buoy, join 10.114.0.3:7400" {
+	if got := strings.Join(s.describeSteps(p), ", "); got != "enable and start buoy, join 10.114.0.3:7400" {
 		t.Errorf("steps: %s", got)
 	}
 }
@@ -96,9 +96,9 @@ func TestComposedWitness(t *testing.T) {
 // TestAdopt: a file that is here already is neither replaced nor ignored.
 func TestAdopt(t *testing.T) {
 	s, _ := newSetup(t, Options{})
-	file := peernet.InviteFile{Path: s.secretFile("secret"), Text: "theirs\n"}
+	file := peernet.InviteFile{Path: s.pathBesideConfig("secret"), Text: "theirs\n"}
 	p := &plan{}
-	if err := s.adopt(p, file); err != nil || len(p.files) != 1 {
+	if err := s.planClusterFile(p, file); err != nil || len(p.files) != 1 {
 		t.Errorf("a new file: %v, %v", p.files, err)
 	}
 	for text, want := range map[string]string{"theirs": "", "ours\n": "differs from the cluster's"} {
@@ -106,7 +106,7 @@ func TestAdopt(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &plan{}
-		err := s.adopt(p, file)
+		err := s.planClusterFile(p, file)
 		if len(p.files) != 0 || (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is there: %v, %v", text, p.files, err)
 		}
@@ -114,10 +114,10 @@ func TestAdopt(t *testing.T) {
 }
 
 func TestLacks(t *testing.T) {
-	if err := lacks([]string{"/bin/sh"}); err != nil {
+	if err := checkNeededFiles([]string{"/bin/sh"}); err != nil {
 		t.Error(err)
 	}
-	if err := lacks([]string{"/bin/sh", "/etc/buoy/hook.sh"}); err == nil || !strings.Contains(err.Error(), "not on this machine: /etc/buoy/hook.sh;") {
+	if err := checkNeededFiles([]string{"/bin/sh", "/etc/buoy/hook.sh"}); err == nil || !strings.Contains(err.Error(), "not on this machine: /etc/buoy/hook.sh;") {
 		t.Error(err)
 	}
 }
@@ -125,10 +125,10 @@ func TestLacks(t *testing.T) {
 // TestShowRules: the operator sees what to change, and nothing if there is nothing.
 func TestShowRules(t *testing.T) {
 	s, out := newSetup(t, Options{})
-	if s.showRules(haproxycfg.Plan{}); out.Len() > 0 {
+	if s.printRules(haproxycfg.Plan{}); out.Len() > 0 {
 		t.Errorf("without rules: %s", out)
 	}
-	s.showRules(haproxycfg.Plan{ManualReason: "a tool writes it", Rules: []haproxycfg.Line{
+	s.printRules(haproxycfg.Plan{ManualReason: "a tool writes it", Rules: []haproxycfg.Line{
 		{Section: "frontend www", Old: "tcp-request connection track-sc0 src", Text: "tcp-request session track-sc0 src"},
 	}})
 	const want = "reload HAProxy:\n\n   frontend www\n  -    tcp-request connection track-sc0 src\n  +    tcp-request session track-sc0 src\n"
@@ -141,15 +141,15 @@ func TestShowRules(t *testing.T) {
 func TestNameOfAMember(t *testing.T) {
 	members := []peernet.InviteMember{{Name: "lb1", Address: "10.114.0.3:7400", Answers: true}}
 	s, _ := newSetup(t, Options{})
-	if err := s.nameAmong(t.Context(), droplet(), &plan{}, members); err == nil || !strings.Contains(err.Error(), "--name is needed") {
+	if err := s.chooseUniqueName(t.Context(), droplet(), &plan{}, members); err == nil || !strings.Contains(err.Error(), "--name is needed") {
 		t.Errorf("a name that is taken: %v", err)
 	}
 	members[0].Answers = false
-	if err := s.nameAmong(t.Context(), droplet(), &plan{}, members); err == nil || !strings.Contains(err.Error(), "--replace is needed") {
+	if err := s.chooseUniqueName(t.Context(), droplet(), &plan{}, members); err == nil || !strings.Contains(err.Error(), "--replace is needed") {
 		t.Errorf("the name of a dead member: %v", err)
 	}
 	s.Replace = true
-	if err := s.nameAmong(t.Context(), droplet(), &plan{}, members); err != nil {
+	if err := s.chooseUniqueName(t.Context(), droplet(), &plan{}, members); err != nil {
 		t.Error(err)
 	}
 }
@@ -158,7 +158,7 @@ func TestNameOfAMember(t *testing.T) {
 func TestPrintHidesSecrets(t *testing.T) {
 	s, out := newSetup(t, Options{Print: true})
 	p := &plan{config: "cluster: web\n", files: []peernet.InviteFile{{Path: "/etc/buoy/secret", Text: "hunter2"}}}
-	if err := s.confirm(t.Context(), p); err != nil || strings.Contains(out.String(), "hunter2") || !strings.Contains(out.String(), "/etc/buoy/secret") {
+	if err := s.confirmPlan(t.Context(), p); err != nil || strings.Contains(out.String(), "hunter2") || !strings.Contains(out.String(), "/etc/buoy/secret") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
@@ -211,20 +211,20 @@ func TestFilesOfAnotherCluster(t *testing.T) {
 		status       *view.Status
 		want         bool
 	}{
-		"another secret":      {ours, written, &view.Status{}, true},
-		"the same secret":     {theirs, written, &view.Status{}, false},
+		"another secret":      {ours, configHeader, &view.Status{}, true},
+		"the same secret":     {theirs, configHeader, &view.Status{}, false},
 		"written by somebody": {ours, "# mine", &view.Status{}, false},
-		"no daemon runs":      {ours, written, nil, false},
+		"no daemon runs":      {ours, configHeader, nil, false},
 	} {
 		s, _ := newSetup(t, Options{Join: member.API().Addr().String()})
 		m := droplet()
-		m.status, m.config = test.status, &config.Config{Cluster: "web", SecretFile: s.secretFile("secret")}
+		m.status, m.config = test.status, &config.Config{Cluster: "web", SecretFile: s.pathBesideConfig("secret")}
 		for path, text := range map[string]string{s.Config: test.text, m.config.SecretFile: test.secret} {
 			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if got := s.isElsewhere(t.Context(), m); got != test.want {
+		if got := s.belongsToOtherCluster(t.Context(), m); got != test.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

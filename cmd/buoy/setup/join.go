@@ -15,11 +15,12 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-// isElsewhere reports whether the files here are of another cluster than the member to join, as when setup has begun on two
-// machines at once. They are replaced only if setup has written them, and the daemon says that it is in no cluster.
-func (s *Setup) isElsewhere(ctx context.Context, m *facts) bool {
+// belongsToOtherCluster reports whether the files here belong to another cluster than the member to join, as when setup has
+// created a cluster on two machines at once. The caller may replace the files, so it reports true only if setup has written
+// them and the daemon runs.
+func (s *Setup) belongsToOtherCluster(ctx context.Context, m *facts) bool {
 	text, _ := textfile.Read(s.Config, textfile.MaxConfig)
-	if s.Join == "" || m.status == nil || !strings.HasPrefix(string(text), written) {
+	if s.Join == "" || m.status == nil || !strings.HasPrefix(string(text), configHeader) {
 		return false
 	}
 	data, err := textfile.Read(m.config.SecretFile, textfile.MaxSecret)
@@ -34,27 +35,27 @@ func (s *Setup) isElsewhere(ctx context.Context, m *facts) bool {
 	if err != nil {
 		return true
 	}
-	defer s.notice("waiting for %s to answer", s.Join)()
-	_, _, silent := peernet.Identify(ctx, s.Join)
-	return silent == nil && peernet.Accepts(ctx, id, s.Join) != nil
+	defer s.printIfSlow("waiting for %s to answer", s.Join)()
+	_, _, identifyErr := peernet.Identify(ctx, s.Join)
+	return identifyErr == nil && peernet.Accepts(ctx, id, s.Join) != nil
 }
 
 // planJoin returns the plan for a machine that joins a cluster with a code.
 func (s *Setup) planJoin(ctx context.Context, m *facts) (*plan, error) {
-	answer, err := s.redeem(ctx, m)
+	answer, err := s.redeemCode(ctx, m)
 	if err != nil {
 		return nil, err
 	}
-	s.say("It joins %s in cluster %s.", answer.From, answer.Cluster)
-	p := &plan{do: join, anew: m.config != nil, replace: s.Replace}
-	if err := s.nameAmong(ctx, m, p, answer.Members); err != nil {
+	s.printText("It joins %s in cluster %s.", answer.From, answer.Cluster)
+	p := &plan{action: actionJoin, discardOld: m.config != nil, replace: s.Replace}
+	if err := s.chooseUniqueName(ctx, m, p, answer.Members); err != nil {
 		return nil, err
 	}
-	if err := lacks(answer.Needs); err != nil {
+	if err := checkNeededFiles(answer.Needs); err != nil {
 		return nil, err
 	}
 	for _, f := range answer.Files {
-		if err := s.adopt(p, f); err != nil {
+		if err := s.planClusterFile(p, f); err != nil {
 			return nil, err
 		}
 	}
@@ -63,28 +64,29 @@ func (s *Setup) planJoin(ctx context.Context, m *facts) (*plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.addFile(p, m.cloud.TokenFile, a.token)
+		s.planSecretFile(p, m.cloud.TokenFile, a.token)
 	}
 	shared := answer.Config
 	if m.haproxy != nil && s.keepalivedRuns(ctx) {
-		c, err := fromKeepalived(m)
+		c, err := convertKeepalivedConf(m)
 		if err != nil {
 			return nil, err
 		}
-		shared = withPriority(shared, c)
+		shared = appendPriority(shared, c)
 	}
-	return p, p.compose(ctx, s, m, shared)
+	return p, p.composeFiles(ctx, s, m, shared)
 }
 
-func (m *facts) role() string {
+func (m *facts) configRole() string {
 	if m.haproxy == nil {
 		return config.RoleWitness
 	}
 	return config.RoleBalancer
 }
 
-// nameAmong finds a name that no member has, unless this machine takes the place of that member.
-func (s *Setup) nameAmong(ctx context.Context, m *facts, p *plan, members []peernet.InviteMember) error {
+// chooseUniqueName makes sure that no member has this machine's name, unless this machine replaces that member. It prompts
+// for another name if needed.
+func (s *Setup) chooseUniqueName(ctx context.Context, m *facts, p *plan, members []peernet.InviteMember) error {
 	find := func(name string) int {
 		return slices.IndexFunc(members, func(o peernet.InviteMember) bool { return o.Name == name })
 	}
@@ -116,9 +118,10 @@ func (s *Setup) nameAmong(ctx context.Context, m *facts, p *plan, members []peer
 	}
 }
 
-// lacks returns an error that names the programs and certificates that this machine has to have first.
-func lacks(needs []string) error {
-	missing := slices.DeleteFunc(slices.Clone(needs), exists)
+// checkNeededFiles returns an error that names the missing files among needs: the programs and certificates that the
+// cluster's configuration refers to.
+func checkNeededFiles(needs []string) error {
+	missing := slices.DeleteFunc(slices.Clone(needs), fileExists)
 	if len(missing) == 0 {
 		return nil
 	}
@@ -126,11 +129,12 @@ func lacks(needs []string) error {
 		"copy them from another member, then try again with the same code")
 }
 
-// adopt plans a file of the cluster. One that is there must be the same, unless p replaces all.
-func (s *Setup) adopt(p *plan, f peernet.InviteFile) error {
+// planClusterFile adds a file of the cluster to the plan. An existing file must have the same content, unless the plan
+// discards the old cluster.
+func (s *Setup) planClusterFile(p *plan, f peernet.InviteFile) error {
 	own, err := textfile.Read(f.Path, textfile.MaxSecret)
 	switch {
-	case errors.Is(err, os.ErrNotExist) || p.anew:
+	case errors.Is(err, os.ErrNotExist) || p.discardOld:
 		p.files = append(p.files, f)
 		return nil
 	case err == nil && strings.TrimSpace(string(own)) != strings.TrimSpace(f.Text):
@@ -139,8 +143,8 @@ func (s *Setup) adopt(p *plan, f peernet.InviteFile) error {
 	return err
 }
 
-// sentence returns text, which is not empty, with a capital letter and a full stop.
-func sentence(text string) string {
+// formatSentence returns text with a capital letter and a full stop. text must not be empty.
+func formatSentence(text string) string {
 	text = strings.ToUpper(text[:1]) + text[1:]
 	if strings.HasSuffix(text, "?") || strings.HasSuffix(text, ".") || strings.HasSuffix(text, "…") {
 		return text

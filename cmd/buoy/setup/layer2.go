@@ -22,11 +22,11 @@ func (s *Setup) planLayer2(ctx context.Context, m *facts) (*plan, error) {
 		return nil, err
 	}
 	if m.inCloud {
-		s.say("This machine is in a cloud that buoy does not know: 169.254.169.254 answers.\n" +
+		s.printText("This machine is in a cloud that buoy does not know: 169.254.169.254 answers.\n" +
 			"Most clouds do not let machines share an address of their network (layer2).\n" +
 			"There, buoy can run a program that moves the address:\n    " + commandManual)
 	}
-	ips, err := s.freeAddresses(ctx, m, iface, network)
+	ips, err := s.chooseFreeAddresses(ctx, m, iface, network)
 	if err != nil {
 		return nil, err
 	}
@@ -34,12 +34,13 @@ func (s *Setup) planLayer2(ctx context.Context, m *facts) (*plan, error) {
 		return s.planJoin(ctx, m)
 	}
 	p := &plan{}
-	return p, p.compose(ctx, s, m, sharedText(ips, fmt.Sprintf("layer2: {interface: %q}", iface)))
+	return p, p.composeFiles(ctx, s, m, formatSharedConfig(ips, fmt.Sprintf("layer2: {interface: %q}", iface)))
 }
 
-// freeAddresses returns those of --ip, or asks for one to share until no machine on the network has it. An answer may
-// also be the code of another balancer. It is shown while it is typed, as on that balancer's screen; it works once.
-func (s *Setup) freeAddresses(ctx context.Context, m *facts, iface string, network netip.Prefix) ([]netip.Addr, error) {
+// chooseFreeAddresses returns the addresses of --ip, or prompts until the operator names an address that no machine on the
+// network has. If the answer is the code of another balancer, it sets s.code and returns no address. The code is visible
+// while it is typed, which is acceptable because it works only once.
+func (s *Setup) chooseFreeAddresses(ctx context.Context, m *facts, iface string, network netip.Prefix) ([]netip.Addr, error) {
 	for _, ip := range s.IPs {
 		if err := s.confirmLayer2(ctx, m); err != nil {
 			return nil, err
@@ -52,9 +53,9 @@ func (s *Setup) freeAddresses(ctx context.Context, m *facts, iface string, netwo
 		return s.IPs, nil
 	}
 	if !m.inCloud {
-		s.say("No cloud answers at 169.254.169.254.")
+		s.printText("No cloud answers at 169.254.169.254.")
 	}
-	s.say("Paste the code that another balancer has printed. On the first one, type a free\naddress for the balancers to share, in %s on %s.", network.Masked(), iface)
+	s.printText("Paste the code that another balancer has printed. On the first one, type a free\naddress for the balancers to share, in %s on %s.", network.Masked(), iface)
 	for {
 		answer, err := s.Terminal.Line(ctx, "Code or free address: ", "--ip")
 		if err != nil {
@@ -65,27 +66,28 @@ func (s *Setup) freeAddresses(ctx context.Context, m *facts, iface string, netwo
 			return nil, nil
 		}
 		if answer == "" {
-			s.say("In another cloud, buoy can run a program that moves the address:\n    " + commandManual)
+			s.printText("In another cloud, buoy can run a program that moves the address:\n    " + commandManual)
 			continue
 		}
-		answer, _, _ = strings.Cut(answer, "/") // the mask is known
+		answer, _, _ = strings.Cut(answer, "/") // The mask comes from the interface.
 		ip, err := netip.ParseAddr(answer)
 		if err != nil {
-			s.say("%q is neither a code nor an IP address.", answer)
+			s.printText("%q is neither a code nor an IP address.", answer)
 			continue
 		}
 		if err := s.confirmLayer2(ctx, m); err != nil {
 			return nil, err
 		}
-		if err = s.checkFree(ctx, iface, network, ip); err == nil {
+		err = s.checkFree(ctx, iface, network, ip)
+		if err == nil {
 			return []netip.Addr{ip}, nil
 		}
-		s.say("%s", sentence(err.Error()))
+		s.printText("%s", formatSentence(err.Error()))
 	}
 }
 
-// confirmLayer2 asks once whether to share an address in a cloud that buoy does not know. --yes is no answer to that: the
-// cluster would look healthy, and no client would reach it.
+// confirmLayer2 prompts once whether to share an address in a cloud that buoy does not know. --yes does not answer this
+// prompt: if the cloud forbids sharing, the cluster would look healthy while no client reaches it.
 func (s *Setup) confirmLayer2(ctx context.Context, m *facts) (err error) {
 	if !m.inCloud || s.Layer2 || s.Print {
 		return nil
@@ -94,13 +96,15 @@ func (s *Setup) confirmLayer2(ctx context.Context, m *facts) (err error) {
 		return remedy.Add(errors.New("a shared address may not work in this cloud; nothing was changed"),
 			"follow %s, or add --layer2 if this network lets machines share an address", commandManual)
 	}
-	if s.Layer2, err = s.Terminal.Confirm(ctx, "Share an address of this network all the same?", false, "--layer2"); err == nil && !s.Layer2 {
-		return errNothing
+	s.Layer2, err = s.Terminal.Confirm(ctx, "Share an address of this network all the same?", false, "--layer2")
+	if err == nil && !s.Layer2 {
+		return errNothingChanged
 	}
 	return err
 }
 
-// checkFree returns an error unless ip belongs to the network, and no machine answers for it or --take-over is given.
+// checkFree returns an error if ip is not a usable address of the network, or if another machine answers for it. --take-over
+// allows an address for which a machine answers.
 func (s *Setup) checkFree(ctx context.Context, iface string, network netip.Prefix, ip netip.Addr) error {
 	switch {
 	case !network.Contains(ip):
@@ -110,19 +114,19 @@ func (s *Setup) checkFree(ctx context.Context, iface string, network netip.Prefi
 	case ip == network.Masked().Addr() || !network.Contains(ip.Next()):
 		return fmt.Errorf("%s stands for the whole network, and no machine can have it", ip)
 	}
-	defer s.notice("asking the network who has %s", ip)()
+	defer s.printIfSlow("asking the network who has %s", ip)()
 	mac, holder, err := s.Machine.findHolder(ctx, iface, ip)
 	if err != nil || mac == "" || s.TakeOver {
 		return err
 	}
-	if err := s.findCluster(ctx, ip, holder); err != nil {
+	if err := s.checkHolderRunsNoBuoy(ctx, ip, holder); err != nil {
 		return err
 	}
 	return adviseOnTaken(fmt.Errorf("%s is taken: %s answers for it", ip, mac))
 }
 
-// askSegment returns the machine that answers for ip on this interface; no hardware address if there is none.
-func askSegment(ctx context.Context, iface string, ip netip.Addr) (mac string, holder assigner.Instance, err error) {
+// findHolderOnLink returns the machine that answers for ip on the interface's network. mac is "" if no machine answers.
+func findHolderOnLink(ctx context.Context, iface string, ip netip.Addr) (mac string, holder assigner.Instance, err error) {
 	p, err := layer2.New(layer2.Options{Interface: iface, IPs: []netip.Addr{ip}})
 	if err != nil {
 		return "", holder, err
@@ -132,15 +136,15 @@ func askSegment(ctx context.Context, iface string, ip netip.Addr) (mac string, h
 	if err != nil || h.Instance == "" {
 		return "", holder, err
 	}
-	holder, _ = p.Instance(ctx, h.Instance) // without an address it is unknown
+	holder, _ = p.Instance(ctx, h.Instance) // After an error, the holder's addresses stay unknown.
 	return h.Instance, holder, nil
 }
 
-// interfaceOf returns the interface with this address, and its network.
-func interfaceOf(own netip.Addr) (name string, network netip.Prefix, err error) {
+// findInterface returns the interface with this address, and its network.
+func findInterface(own netip.Addr) (name string, network netip.Prefix, err error) {
 	all, err := net.Interfaces()
 	for _, i := range all {
-		addresses, _ := i.Addrs() // none after an error
+		addresses, _ := i.Addrs() // After an error, the interface is skipped.
 		for _, a := range addresses {
 			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr() == own {
 				return i.Name, p, nil

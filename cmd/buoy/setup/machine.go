@@ -25,7 +25,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// doctorTimeout is far more than `buoy doctor` takes, which gives up on each examination by itself.
+// doctorTimeout is far longer than `buoy doctor` takes, because each of its examinations has its own timeout.
 const doctorTimeout = time.Minute
 
 // Daemon is the daemon of this machine, as [api.Local] reaches it.
@@ -37,17 +37,17 @@ type Daemon interface {
 	Reload(ctx context.Context) (changed []string, err error)
 }
 
-// Machine is all that setup does with root's rights, with systemd or with the network around it. Tests replace it.
+// Machine has the operations of setup that need root's rights, systemd or the network. Tests replace them.
 type Machine struct {
-	// findOwner returns the ID of the daemon's user, or an error if this process cannot install anything.
-	findOwner func(printOnly bool) (uid int, err error)
-	systemctl func(ctx context.Context, args ...string) error
-	unitDir   string // where systemd finds the operator's additions to units
-	examine   func(ctx context.Context, config string) ([]doctor.Finding, error)
+	// findDaemonUID returns the ID of the daemon's user, or an error if this process cannot install anything.
+	findDaemonUID func(printOnly bool) (uid int, err error)
+	systemctl     func(ctx context.Context, args ...string) error
+	unitDir       string // where systemd finds the operator's additions to units
+	runDoctor     func(ctx context.Context, config string) ([]doctor.Finding, error)
 
-	findHAProxy  func() (*haproxycfg.Running, error)               // errStopped if it is installed, and does not run
-	explainStart func(ctx context.Context, since time.Time) string // why HAProxy has not started; "" if unknown
-	mayOpen      func(socket string) bool                          // whether the daemon may open this stats socket
+	findHAProxy   func() (*haproxycfg.Running, error)               // errStopped if it is installed, and does not run
+	explainStart  func(ctx context.Context, since time.Time) string // why HAProxy has not started; "" if unknown
+	canDaemonOpen func(socket string) bool                          // whether the daemon may open this stats socket
 
 	findCloud     func(ctx context.Context) (cloud clouds.Cloud, place assigner.Place, answers bool)
 	findInterface func(own netip.Addr) (name string, network netip.Prefix, err error)
@@ -58,14 +58,14 @@ type Machine struct {
 // ThisMachine returns the machine on which this process runs.
 func ThisMachine() Machine {
 	return Machine{
-		findOwner: findOwner, systemctl: runSystemctl, unitDir: "/etc/systemd/system", examine: runDoctor,
-		findHAProxy: findRunningHAProxy, explainStart: haproxycfg.ExplainFailedStart, mayOpen: usableSocket,
+		findDaemonUID: findDaemonUID, systemctl: runSystemctl, unitDir: "/etc/systemd/system", runDoctor: runDoctor,
+		findHAProxy: findRunningHAProxy, explainStart: haproxycfg.ExplainFailedStart, canDaemonOpen: canDaemonOpen,
 		findCloud:     func(ctx context.Context) (clouds.Cloud, assigner.Place, bool) { return wiring.FindCloud(ctx, "") },
-		findInterface: interfaceOf, findHolder: askSegment, checkListen: peernet.CheckListen,
+		findInterface: findInterface, findHolder: findHolderOnLink, checkListen: peernet.CheckListen,
 	}
 }
 
-func findOwner(printOnly bool) (uid int, err error) {
+func findDaemonUID(printOnly bool) (uid int, err error) {
 	if os.Geteuid() != 0 && printOnly {
 		return 0, errors.New(`only root can read how HAProxy runs: run "sudo buoy setup --print"`)
 	}
@@ -89,8 +89,8 @@ func runSystemctl(ctx context.Context, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	out, err := program.Run(ctx, append([]string{"systemctl"}, args...), nil)
-	if said := strings.TrimSpace(out.Stderr); err != nil && said != "" {
-		first, _, _ := strings.Cut(said, "\n")
+	if message := strings.TrimSpace(out.Stderr); err != nil && message != "" {
+		first, _, _ := strings.Cut(message, "\n")
 		return errors.New(first)
 	}
 	return err
@@ -101,13 +101,14 @@ var errStopped = errors.New("HAProxy is not running")
 
 func findRunningHAProxy() (*haproxycfg.Running, error) {
 	r, err := haproxycfg.Find()
-	if _, missing := exec.LookPath("haproxy"); errors.Is(err, haproxycfg.ErrNone) && missing == nil {
+	if _, lookErr := exec.LookPath("haproxy"); errors.Is(err, haproxycfg.ErrNone) && lookErr == nil {
 		return nil, errStopped
 	}
 	return r, err
 }
 
-// runDoctor returns the findings of `buoy doctor`. That needs a process of its own, because it gives up root's rights.
+// runDoctor returns the findings of `buoy doctor`. The doctor runs in a process of its own, because it gives up root's
+// rights.
 func runDoctor(ctx context.Context, config string) (found []doctor.Finding, err error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -115,16 +116,16 @@ func runDoctor(ctx context.Context, config string) (found []doctor.Finding, err 
 	}
 	ctx, cancel := context.WithTimeout(ctx, doctorTimeout)
 	defer cancel()
-	var complaint strings.Builder
+	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, self, "doctor", "--json", "--config", config)
-	cmd.Stderr, cmd.WaitDelay = &complaint, time.Second
+	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
 	out, err := cmd.Output()
-	wrong := json.Unmarshal(out, &found)
-	if wrong == nil { // The exit status only repeats whether there is a problem.
+	parseErr := json.Unmarshal(out, &found)
+	if parseErr == nil { // The exit status only repeats whether there is a problem.
 		return found, nil
 	}
-	if said := oneline.Of(strings.TrimPrefix(complaint.String(), "buoy: ")); said != "" {
-		return nil, errors.New(said)
+	if message := oneline.Of(strings.TrimPrefix(stderr.String(), "buoy: ")); message != "" {
+		return nil, errors.New(message)
 	}
-	return nil, errors.Join(err, wrong)
+	return nil, errors.Join(err, parseErr)
 }

@@ -238,10 +238,10 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 		}
 	}
 	s.Machine = Machine{
-		findOwner: func(bool) (int, error) { return os.Getuid(), nil },
-		systemctl: f.systemctl, unitDir: f.dir, examine: f.examine, findHAProxy: f.findHAProxy,
+		findDaemonUID: func(bool) (int, error) { return os.Getuid(), nil },
+		systemctl:     f.systemctl, unitDir: f.dir, runDoctor: f.examine, findHAProxy: f.findHAProxy,
 		explainStart: func(context.Context, time.Time) string { return "unknown keyword 'bnd'" },
-		mayOpen: func(socket string) bool {
+		canDaemonOpen: func(socket string) bool {
 			conn, err := net.Dial("unix", socket)
 			return err == nil && conn.Close() == nil
 		},

@@ -15,17 +15,17 @@ import (
 )
 
 // electionTimeout is how long a daemon that has just started usually takes to find its leader. Until then, the doctor would
-// find faults that end by themselves.
+// report faults that go away by themselves.
 const electionTimeout = 5 * time.Second
 
 var errLostContact = remedy.Add(errors.New("this node has lost contact with its cluster"), `see why with "buoy status"`)
 
-// complete offers the repairs that a member needs, and shows the findings that remain.
-func (s *Setup) complete(ctx context.Context, m *facts) error {
+// repairMember offers the repairs that a member needs, and prints the findings that remain.
+func (s *Setup) repairMember(ctx context.Context, m *facts) error {
 	if err := s.checkSameCluster(ctx, m); err != nil {
 		return err
 	}
-	_ = s.awaitStatus(ctx, electionTimeout, "waiting until this node has caught up", hasPlace) // The doctor reports a failure.
+	_ = s.awaitStatus(ctx, electionTimeout, "waiting until this node has caught up", isCaughtUp) // The doctor reports a failure.
 	found, failures, err := s.repairAll(ctx, m)
 	if err != nil {
 		return err
@@ -35,26 +35,28 @@ func (s *Setup) complete(ctx context.Context, m *facts) error {
 		return err
 	}
 	if s.Print || failures != nil || isSettled(m, status) {
-		s.report(status, found)
-		return errors.Join(failures, checkContact(status))
+		s.printResult(status, found)
+		return errors.Join(failures, checkCaughtUp(status))
 	}
-	// The wait may take a minute, and the findings may say why it is in vain.
-	s.showFindings(found)
+	// The findings are printed first: the wait may take a minute, and they may explain why it will fail.
+	s.printFindings(found)
 	if err := s.awaitSettled(ctx, m); err != nil {
 		return err
 	}
-	if found, err = s.examine(ctx, m); err != nil {
+	found, err = s.collectFindings(ctx, m)
+	if err != nil {
 		return err
 	}
-	if status, err = s.Client().Status(ctx); err != nil {
+	status, err = s.Client().Status(ctx)
+	if err != nil {
 		return err
 	}
-	s.report(status, found)
+	s.printResult(status, found)
 	return nil
 }
 
-// explainLostConfig says how a running member gets its buoy.yaml back. setup does not write one, because it cannot know what
-// the operator had set.
+// explainLostConfig returns an error that says how a running member gets its buoy.yaml back. setup does not write a new
+// file, because it cannot know what the operator had set.
 func (s *Setup) explainLostConfig(status view.Status) error {
 	self, _ := status.Own()
 	node := fmt.Sprintf("id: %s, listen: %q", status.Self, self.Address)
@@ -76,20 +78,22 @@ func (s *Setup) checkSameCluster(ctx context.Context, m *facts) error {
 	if s.Join == "" {
 		return nil
 	}
-	if !s.isElsewhere(ctx, m) {
-		s.say("%s is already in cluster %s.", m.status.Self, m.status.Cluster)
+	if !s.belongsToOtherCluster(ctx, m) {
+		s.printText("%s is already in cluster %s.", m.status.Self, m.status.Cluster)
 		return nil
 	}
 	leave := "sudo buoy leave"
-	if len(m.status.Members) == 1 { // it cannot leave
+	if len(m.status.Members) == 1 {
+		// The last member cannot leave.
 		leave = "sudo systemctl stop buoy && sudo rm -r /var/lib/buoy && sudo systemctl start buoy"
 	}
 	return remedy.Add(fmt.Errorf("%s is in another cluster than %s", m.status.Self, s.Join), "to join that one, first leave this one:\n    %s", leave)
 }
 
-// checkContact returns an error unless this node has caught up. A tool that restarts one member after the other relies on that.
-func checkContact(status view.Status) error {
-	if hasPlace(status) {
+// checkCaughtUp returns an error unless this node has caught up. Tools that restart one member after the other rely on this
+// error.
+func checkCaughtUp(status view.Status) error {
+	if isCaughtUp(status) {
 		return nil
 	}
 	return errLostContact
@@ -97,19 +101,22 @@ func checkContact(status view.Status) error {
 
 // isSettled reports whether awaitSettled has nothing to wait for.
 func isSettled(m *facts, status view.Status) bool {
-	return hasPlace(status) && (!needsHolders(m, status) || haveHolders(status.Addresses) && cannotWrite(status) == "")
+	return isCaughtUp(status) && (!needsHolders(m, status) || haveHolders(status.Addresses) && findWriteProblem(status) == "")
 }
 
-// needsHolders reports whether setup waits for the cloud, which shows whether the token may move the addresses.
+// needsHolders reports whether setup has to wait until the cloud confirms the holders. Only that shows whether the token may
+// move the addresses.
 func needsHolders(m *facts, status view.Status) bool {
 	return m.config.Provider.Cloud != nil && status.Paused == nil
 }
 
 // awaitSettled waits until this node has caught up, and the cloud has confirmed the holders.
 func (s *Setup) awaitSettled(ctx context.Context, m *facts) error {
-	if err := s.awaitStatus(ctx, catchUpTimeout, "waiting until this node has caught up", hasPlace); ctx.Err() != nil {
+	err := s.awaitStatus(ctx, catchUpTimeout, "waiting until this node has caught up", isCaughtUp)
+	if ctx.Err() != nil {
 		return ctx.Err()
-	} else if err != nil {
+	}
+	if err != nil {
 		return errLostContact
 	}
 	if !needsHolders(m, *m.status) {
@@ -118,10 +125,10 @@ func (s *Setup) awaitSettled(ctx context.Context, m *facts) error {
 	return s.awaitAddresses(ctx, m)
 }
 
-// examine returns the doctor's problems and warnings.
-func (s *Setup) examine(ctx context.Context, m *facts) ([]doctor.Finding, error) {
-	defer s.notice("examining this machine, as buoy doctor does")()
-	found, err := s.Machine.examine(ctx, s.Config)
+// collectFindings returns the doctor's problems and warnings, and a warning if haproxy.cfg lacks lines.
+func (s *Setup) collectFindings(ctx context.Context, m *facts) ([]doctor.Finding, error) {
+	defer s.printIfSlow("examining this machine, as buoy doctor does")()
+	found, err := s.Machine.runDoctor(ctx, s.Config)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -129,12 +136,13 @@ func (s *Setup) examine(ctx context.Context, m *facts) ([]doctor.Finding, error)
 		return nil, fmt.Errorf("examine this machine: %w", err)
 	}
 	found = slices.DeleteFunc(found, func(f doctor.Finding) bool { return f.State != doctor.Problem && f.State != doctor.Warning })
-	// The doctor asks the HAProxy that runs, and may not notice what the next reload would lose.
-	m.haproxy, _ = s.Machine.findHAProxy() // If there is none, the doctor has said so.
+	// The doctor queries the running HAProxy, so it may miss lines that have been removed from the file since the last
+	// reload.
+	m.haproxy, _ = s.Machine.findHAProxy() // If HAProxy does not run, the doctor has reported that.
 	isKnown := func(f doctor.Finding) bool {
 		return f.Repair == view.RepairHAProxyLines || f.Repair == view.RepairPorts
 	}
-	if !slices.ContainsFunc(found, isKnown) && len(s.missingLines(ctx, m).Added) > 0 {
+	if !slices.ContainsFunc(found, isKnown) && len(s.findMissingLines(ctx, m).Added) > 0 {
 		found = append(found, doctor.Finding{
 			Check: "haproxy", State: doctor.Warning, Code: view.HAProxyLines, Repair: view.RepairHAProxyLines,
 			Found: m.haproxy.Path + " lacks lines that buoy needs", Remedy: `run "sudo buoy setup"`,
@@ -143,29 +151,29 @@ func (s *Setup) examine(ctx context.Context, m *facts) ([]doctor.Finding, error)
 	return found, nil
 }
 
-// showFindings prints findings as the doctor does.
-func (s *Setup) showFindings(found []doctor.Finding) {
+// printFindings prints findings as the doctor does.
+func (s *Setup) printFindings(found []doctor.Finding) {
 	if len(found) > 0 {
-		s.say("")
+		s.printText("")
 	}
 	for _, f := range found {
 		output.Finding(s.Out, string(f.State), f.Check, f.Found, f.Remedy)
 	}
 }
 
-// report prints the findings that remain, or that there are none.
-func (s *Setup) report(status view.Status, found []doctor.Finding) {
-	member := fmt.Sprintf("%s is in cluster %s (%s)", status.Self, status.Cluster, voters(status.Raft.Voters))
+// printResult prints the member's cluster, and the findings that remain or that there are none.
+func (s *Setup) printResult(status view.Status, found []doctor.Finding) {
+	member := fmt.Sprintf("%s is in cluster %s (%s)", status.Self, status.Cluster, describeVoters(status.Raft.Voters))
 	const invite = "To add a machine:\n    sudo buoy invite"
 	if len(found) == 0 {
-		s.say("%s, and nothing is missing. %s", member, invite)
+		s.printText("%s, and nothing is missing. %s", member, invite)
 		return
 	}
-	s.say("\n%s. This remains:", member)
-	s.showFindings(found)
+	s.printText("\n%s. This remains:", member)
+	s.printFindings(found)
 	isSmall := slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Code == view.TooFewMembers }) ||
 		slices.ContainsFunc(status.Problems, func(f view.Finding) bool { return f.Code == view.TooFewMembers })
 	if isSmall {
-		s.say("\n%s", invite)
+		s.printText("\n%s", invite)
 	}
 }

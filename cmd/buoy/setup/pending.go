@@ -13,8 +13,9 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-// pendingFile is beside buoy.yaml from before that file is written until the node is a member. Without it, the next run
-// could not tell a machine that was joining from the first one of a cluster.
+// pendingFile is the name of a file beside buoy.yaml that marks a join in progress. It is written before buoy.yaml, and
+// removed when the node is a member. Without it, the next run could not tell a joining machine from the first machine of a
+// cluster.
 const pendingFile = "joining"
 
 // pendingJoin is what a join needs beside the configuration and the secrets.
@@ -23,10 +24,10 @@ type pendingJoin struct {
 	Replace bool   `json:"replace"`
 }
 
-// resumeJoin adds what an interrupted join has stored to the options, and reports whether there is such a join. Flags count
-// more: --join names another member, and --take-over begins a cluster after all.
+// resumeJoin copies the stored settings of an interrupted join into the options, and reports whether there are any. Flags
+// take precedence: --join names another member, and --take-over creates a cluster instead.
 func (s *Setup) resumeJoin(m *facts) (interrupted bool, err error) {
-	path := s.secretFile(pendingFile)
+	path := s.pathBesideConfig(pendingFile)
 	text, err := textfile.Read(path, textfile.MaxSecret)
 	if errors.Is(err, fs.ErrNotExist) || s.TakeOver {
 		return false, nil
@@ -39,29 +40,30 @@ func (s *Setup) resumeJoin(m *facts) (interrupted bool, err error) {
 		return false, remedy.Add(fmt.Errorf("%s does not say which cluster this machine was joining", path),
 			`delete it, and run "sudo buoy setup --join ADDR" with the address of a member`)
 	}
-	s.say("This machine has begun to join a cluster, and goes on with that.")
+	s.printText("This machine has begun to join a cluster, and goes on with that.")
 	s.Replace = s.Replace || pending.Replace
-	if m.config != nil { // Otherwise a code is still needed, and that names its member.
+	if m.config != nil {
+		// Without a configuration, a code is still needed, and the code names the member.
 		s.Join = cmp.Or(s.Join, pending.Member)
 	}
 	return true, nil
 }
 
-// storeJoin stores the join of the plan for the next run. A plan without a join ends one that is stored.
+// storeJoin stores the plan's join for the next run. A plan without a join removes the stored join.
 func (s *Setup) storeJoin(p *plan) error {
-	if p.do != join {
+	if p.action != actionJoin {
 		return s.forgetJoin()
 	}
 	text, err := json.Marshal(pendingJoin{Member: s.Join, Replace: p.replace})
 	if err != nil {
 		return err
 	}
-	return replaceFile(s.secretFile(pendingFile), string(text)+"\n", 0o644, thisUser)
+	return replaceFile(s.pathBesideConfig(pendingFile), string(text)+"\n", 0o644, thisUser)
 }
 
 // forgetJoin removes the stored join, if there is one.
 func (s *Setup) forgetJoin() error {
-	if path := s.secretFile(pendingFile); !s.Print && exists(path) {
+	if path := s.pathBesideConfig(pendingFile); !s.Print && fileExists(path) {
 		return os.Remove(path)
 	}
 	return nil

@@ -10,11 +10,11 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// orTakeOver is the end of each refusal because of another machine that has the address.
+// orTakeOver ends the remedy of each refusal that is caused by another machine having the address.
 const orTakeOver = `; to move the address here, run "sudo buoy setup --take-over"`
 
-// explainInit returns the daemon's refusal to begin a cluster with the commands of setup as its remedy. Other errors, and
-// refusals of older builds, stay as they are: their commands work too.
+// explainInit gives the daemon's refusal to create a cluster a remedy that uses setup's commands. Other errors, and the
+// refusals of older builds, are returned unchanged: their commands work too.
 func explainInit(err error) error {
 	refusal, ok := errors.AsType[*fsm.RefusedError](err)
 	if !ok {
@@ -32,7 +32,7 @@ func explainInit(err error) error {
 	}
 }
 
-// adviseJoin adds how to join the cluster of the member at this host:port.
+// adviseJoin adds to fact the remedy of joining the cluster of the member at this host:port.
 func adviseJoin(fact error, member string) error {
 	if at, err := netip.ParseAddrPort(member); err == nil && at.Port() == config.DefaultPort {
 		member = at.Addr().String()
@@ -40,12 +40,13 @@ func adviseJoin(fact error, member string) error {
 	return remedy.Add(fact, `to join its cluster, run "sudo buoy setup --join %s"`+orTakeOver, member)
 }
 
-// adviseOnTaken adds what to do about a machine on the own network that has the address, and may be a member.
+// adviseOnTaken adds to fact the remedy for an address that another machine on the local network has. That machine may be a
+// member.
 func adviseOnTaken(fact error) error {
 	return remedy.Add(fact, `if that is a member, run "sudo buoy setup --join ADDR" with its own address; if not, take the address off that machine`+orTakeOver)
 }
 
-// explainJoin says how a join that has failed goes on.
+// explainJoin adds to the error of a failed join how the operator can continue.
 func explainJoin(err error) error {
 	if refusal, ok := errors.AsType[*fsm.RefusedError](err); ok && refusal.Kind == fsm.RefusedNameTaken {
 		return remedy.Add(errors.New(refusal.Fact), `if this machine replaces it, run "sudo buoy setup --replace"; `+

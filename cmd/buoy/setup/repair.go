@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -18,20 +19,20 @@ import (
 )
 
 const (
-	// maxRounds limits how often setup repairs and examines again. Some faults show only once HAProxy runs, and the bridge's
-	// only once the ports are right.
+	// maxRounds limits how often setup repairs and examines again. One round is not enough: some faults show only once
+	// HAProxy runs, and the bridge's faults only once the ports are right.
 	maxRounds = 4
 	// noticeTimeout is how long the daemon may take to notice a repair.
 	noticeTimeout = 20 * time.Second
 )
 
-// repairOrder has the repairs that this build knows. Each may need those before it.
+// repairOrder lists the repairs that this build knows. A repair may depend on the repairs before it.
 var repairOrder = []view.Repair{
 	view.RepairAddress, view.RepairStartHAProxy, view.RepairRestartHAProxy, view.RepairPorts,
 	view.RepairHAProxyLines, view.RepairBridgeLines, view.RepairStartBridge,
 }
 
-// repair is one change. Several findings may ask for the same one.
+// repair is one change to this machine. Several findings may call for the same repair.
 type repair struct {
 	kind    view.Repair
 	address netip.Addr // only with view.RepairAddress
@@ -44,7 +45,7 @@ func newRepair(kind view.Repair, address netip.Addr) repair {
 	return repair{kind, address}
 }
 
-// listRepairs returns the repairs that the findings ask for, in order, except those that have been offered.
+// listRepairs returns the repairs that the findings call for, in repairOrder, except the repairs that have been offered.
 func listRepairs(found []doctor.Finding, offered []repair) (all []repair) {
 	for _, kind := range repairOrder {
 		for _, f := range found {
@@ -56,11 +57,11 @@ func listRepairs(found []doctor.Finding, offered []repair) (all []repair) {
 	return all
 }
 
-// repairAll offers each repair once, and returns the findings that remain. failures says which repairs were refused, have
-// failed or have not helped; the others are made all the same. With err, setup cannot go on.
+// repairAll offers each repair once, and returns the findings that remain. failures says which repairs have failed or have
+// not helped; such a repair does not stop the others. err means that setup cannot continue.
 func (s *Setup) repairAll(ctx context.Context, m *facts) (found []doctor.Finding, failures, err error) {
 	var offered []repair
-	found, err = s.examine(ctx, m)
+	found, err = s.collectFindings(ctx, m)
 	for round := 0; err == nil && round < maxRounds; round++ {
 		var made []repair
 		for _, r := range listRepairs(found, offered) {
@@ -71,15 +72,15 @@ func (s *Setup) repairAll(ctx context.Context, m *facts) (found []doctor.Finding
 			}
 			if failure == nil && !s.Print {
 				made = append(made, r)
-			} else if !errors.Is(failure, errNothing) {
+			} else if !errors.Is(failure, errNothingChanged) {
 				failures = errors.Join(failures, failure)
 			}
 		}
 		if len(made) == 0 {
 			break
 		}
-		s.awaitNotice(ctx, made)
-		found, err = s.examine(ctx, m)
+		s.awaitRepairsNoticed(ctx, made)
+		found, err = s.collectFindings(ctx, m)
 	}
 	if failures == nil && !s.Print && len(listRepairs(found, nil)) > 0 {
 		failures = errUnrepaired
@@ -89,9 +90,9 @@ func (s *Setup) repairAll(ctx context.Context, m *facts) (found []doctor.Finding
 
 var errUnrepaired = errors.New("not everything is repaired")
 
-// awaitNotice waits until the daemon's status no longer asks for the repairs that were made. The doctor repeats the status,
-// and would find faults that have ended.
-func (s *Setup) awaitNotice(ctx context.Context, made []repair) {
+// awaitRepairsNoticed waits until the daemon's status no longer calls for the repairs that were made. The doctor includes
+// the status, so it would otherwise report faults that are repaired.
+func (s *Setup) awaitRepairsNoticed(ctx context.Context, made []repair) {
 	// After a timeout, the next examination shows what remains.
 	_ = s.awaitStatus(ctx, noticeTimeout, "waiting until the daemon has noticed the change", func(v view.Status) bool {
 		return !slices.ContainsFunc(v.Problems, func(f view.Finding) bool {
@@ -100,9 +101,9 @@ func (s *Setup) awaitNotice(ctx context.Context, made []repair) {
 	})
 }
 
-// offerRepair shows the findings that ask for r and what would change, asks, and makes the change.
+// offerRepair prints the findings that call for r and what would change, prompts, and makes the change.
 func (s *Setup) offerRepair(ctx context.Context, m *facts, r repair, found []doctor.Finding) error {
-	s.say("")
+	s.printText("")
 	for _, f := range found {
 		if newRepair(f.Repair, f.Address) == r {
 			output.Finding(s.Out, string(f.State), f.Check, f.Found, "") // The repair takes the place of the remedy.
@@ -111,7 +112,7 @@ func (s *Setup) offerRepair(ctx context.Context, m *facts, r repair, found []doc
 	switch r.kind {
 	case view.RepairAddress:
 		// The unit is still active after somebody has removed the address, so starting it would do nothing.
-		unit := addressUnit(r.address)
+		unit := hostcheck.AddressUnit(r.address)
 		return s.offerCommands(ctx, fmt.Sprintf("%s is on lo", r.address), []string{"enable", unit}, []string{"restart", unit})
 	case view.RepairStartHAProxy:
 		return s.offerHAProxyStart(ctx, "start")
@@ -126,14 +127,15 @@ func (s *Setup) offerRepair(ctx context.Context, m *facts, r repair, found []doc
 	}
 }
 
-// offerCommands shows the arguments for systemctl, asks, and runs them. Each ends with a unit. result says what holds then.
+// offerCommands prints systemctl commands, prompts, and runs them. The last argument of each command is a unit. result is
+// printed after they have succeeded.
 func (s *Setup) offerCommands(ctx context.Context, result string, commands ...[]string) error {
-	s.say("\nThe repair:\n")
+	s.printText("\nThe repair:\n")
 	for _, args := range commands {
-		s.say("    systemctl %s", strings.Join(args, " "))
+		s.printText("    systemctl %s", strings.Join(args, " "))
 	}
-	s.say("")
-	if err := s.goOn(ctx, "Run this?", true); err != nil || s.Print {
+	s.printText("")
+	if err := s.confirmOrStop(ctx, "Run this?", true); err != nil || s.Print {
 		return err
 	}
 	for _, args := range commands {
@@ -141,7 +143,7 @@ func (s *Setup) offerCommands(ctx context.Context, result string, commands ...[]
 			return err
 		}
 	}
-	s.say("  %s", result)
+	s.printText("  %s", result)
 	return nil
 }
 

@@ -18,13 +18,13 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// offerCheckRepair makes haproxy.cfg and the haproxy check of buoy.yaml fit each other again.
+// offerCheckRepair offers the changes that make haproxy.cfg and the haproxy check of buoy.yaml match again.
 func (s *Setup) offerCheckRepair(ctx context.Context, m *facts, kind view.Repair) error {
 	host, err := s.rereadHAProxy(ctx, m)
 	if err != nil {
 		return err
 	}
-	p := &plan{do: stay, haproxy: m.haproxy.Propose(host)}
+	p := &plan{action: actionStay, haproxy: m.haproxy.Propose(host)}
 	if len(p.haproxy.Ports) == 0 {
 		return errNoSite
 	}
@@ -38,16 +38,16 @@ func (s *Setup) offerCheckRepair(ctx context.Context, m *facts, kind view.Repair
 	case edited == m.config.Source:
 		return s.offerLines(ctx, m, p)
 	case lacksLines && p.haproxy.ManualReason != "":
-		return s.handOver(p)
+		return s.leaveLinesToOperator(p)
 	case lacksLines:
-		s.say("\n%s lacks:\n\n%s", s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
+		s.printText("\n%s lacks:\n\n%s", s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
 	}
-	s.say("\n%s needs:\n\n%s", s.Config, diffLines(m.config.Source, edited))
+	s.printText("\n%s needs:\n\n%s", s.Config, diffLines(m.config.Source, edited))
 	question := "Change this and reload buoy?"
 	if len(p.haproxy.Added) > 0 {
 		question = "Change both files, and reload HAProxy and buoy?"
 	}
-	if err := s.goOn(ctx, question, true); err != nil || s.Print {
+	if err := s.confirmOrStop(ctx, question, true); err != nil || s.Print {
 		return err
 	}
 	if err := s.changeHAProxy(ctx, m, p); err != nil {
@@ -62,15 +62,16 @@ func (s *Setup) rereadHAProxy(ctx context.Context, m *facts) (host haproxycfg.Ho
 	if !usesHAProxy(m.config) {
 		return host, errors.New("this node checks another load balancer than HAProxy")
 	}
-	if m.haproxy, err = s.Machine.findHAProxy(); err != nil {
+	m.haproxy, err = s.Machine.findHAProxy()
+	if err != nil {
 		return host, fmt.Errorf("haproxy.cfg was not changed: %w", err)
 	}
 	s.haproxyFile = m.haproxy.Path
-	arrival, err := wiring.LocalAddrs(ctx, m.config)
+	localAddrs, err := wiring.LocalAddrs(ctx, m.config)
 	if err != nil {
 		return host, fmt.Errorf("find where clients arrive: %w", err)
 	}
-	return s.forHAProxy(m, arrival), nil
+	return s.newHAProxyHost(m, localAddrs), nil
 }
 
 // chooseUpdate returns the values of the plan that buoy.yaml needs. A socket or a monitor URL that still works stays, because
@@ -78,10 +79,11 @@ func (s *Setup) rereadHAProxy(ctx context.Context, m *facts) (host haproxycfg.Ho
 func (s *Setup) chooseUpdate(m *facts, p haproxycfg.Plan, kind view.Repair) config.Update {
 	sockets := m.haproxy.Sockets()
 	u := config.Update{Check: slices.IndexFunc(m.config.Checks, func(c config.Check) bool {
-		return c.HAProxy != nil && slices.Contains(sockets, c.HAProxy.Socket) && s.Machine.mayOpen(c.HAProxy.Socket)
+		return c.HAProxy != nil && slices.Contains(sockets, c.HAProxy.Socket) && s.Machine.canDaemonOpen(c.HAProxy.Socket)
 	})}
 	if u.Check < 0 {
-		u.Check, u.Socket = slices.IndexFunc(m.config.Checks, func(c config.Check) bool { return c.HAProxy != nil }), p.Socket
+		u.Check = slices.IndexFunc(m.config.Checks, func(c config.Check) bool { return c.HAProxy != nil })
+		u.Socket = p.Socket
 	}
 	monitor := m.config.Checks[u.Check].HAProxy.Monitor
 	keepsMonitor, hasPath := m.haproxy.Serves(monitor)
@@ -103,22 +105,22 @@ func (s *Setup) editConfig(c *config.Config, u config.Update, p *plan) (string, 
 	if values == "" {
 		return c.Source, nil
 	}
-	edited, why := c.Edit(u)
+	edited, manualReason := c.Edit(u)
 	if line, says := haproxycfg.FindTool(c.Source); says != "" {
-		why = fmt.Errorf("line %d says %q", line, says)
+		manualReason = fmt.Errorf("line %d says %q", line, says)
 	}
 	if target, err := os.Readlink(s.Config); err == nil {
-		why = fmt.Errorf("it is a link to %s", target)
+		manualReason = fmt.Errorf("it is a link to %s", target)
 	}
-	if why == nil {
+	if manualReason == nil {
 		return edited, nil
 	}
 	if len(p.haproxy.Added) > 0 {
-		s.say("\n%s lacks:\n\n%s", s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
+		s.printText("\n%s lacks:\n\n%s", s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
 	}
-	s.say("\nbuoy does not change %s: %v.\nSet these values:\n\n%s\nThen run:\n\n    sudo buoy reload\n    sudo systemctl try-restart buoy-bridge",
-		s.Config, why, indented(values))
-	return "", errNothing
+	s.printText("\nbuoy does not change %s: %v.\nSet these values:\n\n%s\nThen run:\n\n    sudo buoy reload\n    sudo systemctl try-restart buoy-bridge",
+		s.Config, manualReason, indentLines(values))
+	return "", errNothingChanged
 }
 
 // diffLines returns the lines that an edit removes and adds.
@@ -141,8 +143,8 @@ func diffLines(before, after string) string {
 	return diff.String()
 }
 
-// installConfig replaces buoy.yaml, keeps the old file, and makes the daemon and the bridge read the new one. If the daemon
-// refuses the new file, the old one comes back.
+// installConfig replaces buoy.yaml, keeps a backup, and makes the daemon and the bridge read the new file. If the daemon
+// refuses the new file, the backup is restored.
 func (s *Setup) installConfig(ctx context.Context, m *facts, text string) error {
 	if now, err := config.Load(s.Config); err != nil || now.Source != m.config.Source {
 		return fmt.Errorf("%s has just changed; try again", s.Config)
@@ -163,17 +165,18 @@ func (s *Setup) installConfig(ctx context.Context, m *facts, text string) error 
 	if _, refused := errors.AsType[*fsm.RefusedError](err); refused {
 		return errors.Join(fmt.Errorf("the daemon refuses %s, and the old file is back: %w", s.Config, err), os.Rename(backup, s.Config))
 	}
-	s.say("  %s was changed; the old one is %s", filepath.Base(s.Config), filepath.Base(backup))
+	s.printText("  %s was changed; the old one is %s", filepath.Base(s.Config), filepath.Base(backup))
 	if err != nil {
 		return fmt.Errorf("reload the daemon: %w", err)
 	}
-	if m.config, err = config.Load(s.Config); err != nil {
+	m.config, err = config.Load(s.Config)
+	if err != nil {
 		return err
 	}
 	return s.runOnUnit(ctx, "try-restart", bridgeUnit) // The bridge reads buoy.yaml only when it starts.
 }
 
-// linkBackup gives a file a second name that no earlier backup has, and returns that name.
+// linkBackup makes a hard link to the file under a name that no earlier backup has, and returns that name.
 func linkBackup(path string) (string, error) {
 	backup := path + ".before-setup"
 	for n := 2; ; n++ {
@@ -184,31 +187,32 @@ func linkBackup(path string) (string, error) {
 	}
 }
 
-// offerLines shows the lines that haproxy.cfg lacks, asks, and adds them.
+// offerLines prints the lines that haproxy.cfg lacks, prompts, and adds them.
 func (s *Setup) offerLines(ctx context.Context, m *facts, p *plan) error {
-	if err := s.confirm(ctx, p); err != nil || s.Print {
+	if err := s.confirmPlan(ctx, p); err != nil || s.Print {
 		return err
 	}
 	return s.changeHAProxy(ctx, m, p)
 }
 
-// offerReload is the repair if the files are right, and have not been read. withDaemon includes buoy.yaml.
+// offerReload offers to reload HAProxy, which is the repair if the files are right but have not been read. With withDaemon,
+// the daemon reloads buoy.yaml too.
 func (s *Setup) offerReload(ctx context.Context, m *facts, withDaemon bool) error {
 	question := "Test the file and reload HAProxy?"
 	if withDaemon {
 		question = "Test the file, and reload HAProxy and buoy?"
 	}
-	s.say("\n%s has all lines. The repair is a reload, so that they are used.", s.haproxyFile)
-	if err := s.goOn(ctx, question, true); err != nil || s.Print {
+	s.printText("\n%s has all lines. The repair is a reload, so that they are used.", s.haproxyFile)
+	if err := s.confirmOrStop(ctx, question, true); err != nil || s.Print {
 		return err
 	}
-	reloaded := s.notice("waiting for HAProxy to reload")
+	stopNotice := s.printIfSlow("waiting for HAProxy to reload")
 	err := m.haproxy.Reread(ctx)
-	reloaded()
+	stopNotice()
 	if err != nil {
 		return err
 	}
-	s.say("  HAProxy was reloaded")
+	s.printText("  HAProxy was reloaded")
 	if !withDaemon {
 		return nil
 	}

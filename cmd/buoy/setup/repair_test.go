@@ -165,7 +165,7 @@ func TestConfigThatSetupMustNotChange(t *testing.T) {
 		prepare(f)
 		old := f.read("buoy.yaml")
 		f.fails(Options{Yes: true}, "", shown, f.expand("ports: [PORT]"))
-		if f.read("buoy.yaml") != old || exists(f.path("buoy.yaml.before-setup")) {
+		if f.read("buoy.yaml") != old || fileExists(f.path("buoy.yaml.before-setup")) {
 			t.Errorf("%s: buoy.yaml is now\n%s", shown, f.read("buoy.yaml"))
 		}
 	}

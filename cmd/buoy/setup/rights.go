@@ -12,11 +12,11 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// moveTimeout is how long a cloud may take to bring the address.
+// moveTimeout is how long a cloud may take to move the address.
 const moveTimeout = time.Minute
 
-// awaitAddresses waits until each address is at a member. Only a write shows whether the token may move addresses: if not, it
-// asks for another one.
+// awaitAddresses waits until each address is at a member. Only a write shows whether the token may move addresses, so it
+// prompts for another token if the cloud refuses the write.
 func (s *Setup) awaitAddresses(ctx context.Context, m *facts) error {
 	what := "waiting for the cloud to move the address"
 	if m.cloud.TokenFile == "" {
@@ -25,7 +25,7 @@ func (s *Setup) awaitAddresses(ctx context.Context, m *facts) error {
 	for {
 		refusal := ""
 		err := s.awaitStatus(ctx, moveTimeout, what, func(v view.Status) bool {
-			refusal = cannotWrite(v)
+			refusal = findWriteProblem(v)
 			return refusal != "" || haveHolders(v.Addresses)
 		})
 		if ctx.Err() != nil {
@@ -43,15 +43,16 @@ func (s *Setup) awaitAddresses(ctx context.Context, m *facts) error {
 	}
 }
 
-// haveHolders reports whether the cloud has confirmed the holder of each address, unless that is paused.
+// haveHolders reports whether each address has a holder that the cloud has confirmed. A paused address needs no
+// confirmation.
 func haveHolders(all []view.Address) bool {
 	return len(all) > 0 && !slices.ContainsFunc(all, func(a view.Address) bool {
 		return a.Holder == "" || a.VerifiedAt == nil && a.State != view.AddressPaused
 	})
 }
 
-// cannotWrite returns why this node cannot write to the cloud; "" if it can, as far as is known.
-func cannotWrite(v view.Status) string {
+// findWriteProblem returns why this node cannot write to the cloud, or "" if no problem is known.
+func findWriteProblem(v view.Status) string {
 	for _, p := range v.Problems {
 		if p.Code == view.CannotWrite && p.Member == v.Self {
 			return cmp.Or(p.Details, p.Text) // A daemon of an older build has no details.
@@ -60,9 +61,9 @@ func cannotWrite(v view.Status) string {
 	return ""
 }
 
-// replaceToken asks for another API token, and restarts the daemon with it.
+// replaceToken prompts for another API token, and restarts the daemon with it.
 func (s *Setup) replaceToken(ctx context.Context, m *facts, refusal string) error {
-	path := s.secretFile(m.cloud.TokenFile)
+	path := s.pathBesideConfig(m.cloud.TokenFile)
 	if m.config != nil && m.config.Provider.Cloud != nil {
 		path = m.config.Provider.Cloud.TokenFile
 	}
@@ -73,8 +74,8 @@ func (s *Setup) replaceToken(ctx context.Context, m *facts, refusal string) erro
 	if s.Yes || s.Print || !s.Terminal.IsTerminal() {
 		return remedy.Add(cannot, "write another token into %s, then try again", path)
 	}
-	s.say("%s\nPlease paste another token. It replaces %s.", sentence(cannot.Error()), path)
-	a, err := s.askForToken(ctx, m, "")
+	s.printText("%s\nPlease paste another token. It replaces %s.", formatSentence(cannot.Error()), path)
+	a, err := s.promptForToken(ctx, m, "")
 	if err != nil {
 		return err
 	}
@@ -82,8 +83,8 @@ func (s *Setup) replaceToken(ctx context.Context, m *facts, refusal string) erro
 		return err
 	}
 	if m.isMember() && len(m.status.Members) > 1 {
-		s.say(`Now run "sudo buoy setup" on the other balancers, which still have the old one.`)
+		s.printText(`Now run "sudo buoy setup" on the other balancers, which still have the old one.`)
 	}
-	defer s.notice("waiting for buoy to restart")()
+	defer s.printIfSlow("waiting for buoy to restart")()
 	return s.Machine.systemctl(ctx, "restart", "buoy.service")
 }

@@ -23,7 +23,7 @@ func TestHolders(t *testing.T) {
 	refused := view.Warning(view.CannotWrite, "lb1 cannot write to the cloud, nor can any other member: the API answers 403", "write a token into FILE").
 		About("lb1").WithDetails("the API answers 403")
 	for self, want := range map[string]string{"lb1": "the API answers 403", "lb2": ""} {
-		if got := cannotWrite(view.Status{Self: self, Problems: []view.Finding{refused}}); got != want {
+		if got := findWriteProblem(view.Status{Self: self, Problems: []view.Finding{refused}}); got != want {
 			t.Errorf("%s: %q", self, got)
 		}
 	}
@@ -33,7 +33,7 @@ func TestHolders(t *testing.T) {
 func TestRefusedWrite(t *testing.T) {
 	s, _ := newSetup(t, Options{})
 	err := s.replaceToken(t.Context(), droplet(), "the API answers 403")
-	if err == nil || !strings.Contains(err.Error(), "this machine cannot move the address: the API answers 403; write another token into "+s.secretFile("do-token")) {
+	if err == nil || !strings.Contains(err.Error(), "this machine cannot move the address: the API answers 403; write another token into "+s.pathBesideConfig("do-token")) {
 		t.Error(err)
 	}
 }

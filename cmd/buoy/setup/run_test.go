@@ -68,7 +68,7 @@ func TestJoinWithACode(t *testing.T) {
 	code, member := inviteTo(f)
 	f.succeeds(Options{}, code+"\ny\n", "lb1 is a voting member", "no machine has the address while the members have no majority")
 	f.wantActions("reload HAProxy", "daemon-reload", "enable --now buoy.service", "join "+member+", replace false")
-	if exists(f.path(pendingFile)) {
+	if fileExists(f.path(pendingFile)) {
 		t.Error("the join is still stored")
 	}
 }
@@ -101,7 +101,7 @@ func TestInterruptedJoin(t *testing.T) {
 			f.write("code", "used")
 			f.succeeds(test.again, again, "goes on with that", "lb1 is a voting member")
 			f.wantActions("daemon-reload", "enable --now buoy.service", "join "+member+", replace true")
-			if exists(f.path(pendingFile)) {
+			if fileExists(f.path(pendingFile)) {
 				t.Error("the join is still stored")
 			}
 		})
@@ -118,7 +118,7 @@ func TestJoinInterruptedBeforeItsFiles(t *testing.T) {
 	f.fails(Options{Yes: true, IPs: shared}, "", "does not say which cluster")
 	f.wantActions()
 	f.succeeds(Options{Yes: true, IPs: shared, TakeOver: true}, "", "cluster web is formed")
-	if exists(f.path(pendingFile)) {
+	if fileExists(f.path(pendingFile)) {
 		t.Error("the join is still stored")
 	}
 }
@@ -168,9 +168,9 @@ func TestJoinOffersTheBridge(t *testing.T) {
 		f.startHAProxy(siteConfig + monitorLine)
 		f.write("buoy.yaml", strings.Replace(f.read("buoy.yaml"), "{layer2: {interface: eth0}}", "{command: {claim: [/bin/true], instance: lb1}}", 1))
 		s, shown := f.prepare(Options{}, test.typed)
-		m, err := s.look(t.Context())
+		m, err := s.gatherFacts(t.Context())
 		if err == nil {
-			err = s.joinBridge(t.Context(), m, *f.status)
+			err = s.offerBridgeAfterJoin(t.Context(), m, *f.status)
 		}
 		hasLines := strings.Contains(f.read("haproxy.cfg"), "expect-proxy") && slices.Contains(f.actions, "reload HAProxy")
 		if err != nil || hasLines != test.lines || !strings.Contains(shown.String(), test.shown) {

@@ -22,8 +22,9 @@ type account struct {
 	addresses []assigner.Address
 }
 
-// machine returns what the cloud tells of the machine with this ID, which may be nothing.
-func (a *account) machine(ctx context.Context, id string) assigner.Instance {
+// findInstance returns what the cloud knows about the machine with this ID. If the cloud tells nothing, the ID serves as the
+// name.
+func (a *account) findInstance(ctx context.Context, id string) assigner.Instance {
 	if l, ok := a.provider.(assigner.Locator); ok {
 		if found, err := l.Instance(ctx, id); err == nil {
 			return found
@@ -32,10 +33,10 @@ func (a *account) machine(ctx context.Context, id string) assigner.Instance {
 	return assigner.Instance{Name: id}
 }
 
-// openAccount returns the account of the token that is in place, in --token-file, or typed.
+// openAccount returns the account of the API token from --token-file, from the installed token file, or else from a prompt.
 func (s *Setup) openAccount(ctx context.Context, m *facts) (*account, error) {
 	path := s.TokenFile
-	if here := s.secretFile(m.cloud.TokenFile); path == "" && exists(here) {
+	if here := s.pathBesideConfig(m.cloud.TokenFile); path == "" && fileExists(here) {
 		path = here
 	}
 	token, err := s.readSecret(path)
@@ -43,25 +44,27 @@ func (s *Setup) openAccount(ctx context.Context, m *facts) (*account, error) {
 		return nil, err
 	}
 	if token == "" {
-		return s.askForToken(ctx, m, s.token)
+		return s.promptForToken(ctx, m, s.token)
 	}
 	a, err := s.tryToken(ctx, m, token)
 	if _, refused := errors.AsType[tokenError](err); refused {
 		err = fmt.Errorf("%s: %w", path, err)
 		if s.TokenFile == "" && s.Terminal.IsTerminal() {
-			s.say("%v.\nPlease paste another one, which replaces it.", err)
-			return s.askForToken(ctx, m, "")
+			s.printText("%v.\nPlease paste another one, which replaces it.", err)
+			return s.promptForToken(ctx, m, "")
 		}
 	}
 	return a, err
 }
 
-// askForToken returns the account of a token that somebody types, or has typed. It asks until the cloud takes one.
-func (s *Setup) askForToken(ctx context.Context, m *facts, token string) (a *account, err error) {
+// promptForToken prompts until the cloud accepts a token, and returns the token's account. If token is not "", it is tried
+// first.
+func (s *Setup) promptForToken(ctx context.Context, m *facts, token string) (a *account, err error) {
 	for {
 		for token == "" {
 			question := fmt.Sprintf("API token of %s, %s: ", m.cloud.Title, m.cloud.Rights)
-			if token, err = s.Terminal.Secret(ctx, question, "--token-file"); err != nil {
+			token, err = s.Terminal.Secret(ctx, question, "--token-file")
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -69,12 +72,12 @@ func (s *Setup) askForToken(ctx context.Context, m *facts, token string) (a *acc
 		if _, refused := errors.AsType[tokenError](err); !refused {
 			return a, err
 		}
-		s.say("%s\nPlease paste another one.", sentence(err.Error()))
+		s.printText("%s\nPlease paste another one.", formatSentence(err.Error()))
 		token = ""
 	}
 }
 
-// readSecret returns the token or the code in a file. "-" is standard input, and "" no file.
+// readSecret returns the token or the code in a file. The path "-" is standard input, and the path "" gives "".
 func (s *Setup) readSecret(path string) (string, error) {
 	if path == "" {
 		return "", nil
@@ -89,12 +92,12 @@ func (s *Setup) readSecret(path string) (string, error) {
 	return strings.TrimSpace(textfile.Decode(text)), err
 }
 
-// tryToken lists the addresses of the token's account.
+// tryToken returns the token's account with its addresses, or a tokenError if the cloud refuses the token.
 func (s *Setup) tryToken(ctx context.Context, m *facts, token string) (*account, error) {
 	if err := textfile.CheckToken(token); err != nil {
 		return nil, tokenError(fmt.Sprintf("this token %v", err))
 	}
-	defer s.notice("waiting for the API of %s", m.cloud.Title)()
+	defer s.printIfSlow("waiting for the API of %s", m.cloud.Title)()
 	o := cloudhttp.Options{Token: token, Node: m.name, Version: s.Version}
 	if m.config != nil && m.config.Provider.Cloud != nil {
 		c := m.config.Provider.Cloud
@@ -110,13 +113,14 @@ func (s *Setup) tryToken(ctx context.Context, m *facts, token string) (*account,
 	}
 	all, err := lister.Addresses(ctx)
 	if err != nil {
-		return nil, explain(m, err)
+		return nil, explainAPIError(m, err)
 	}
 	return &account{token: token, provider: p, addresses: all}, nil
 }
 
-// explain says in a sentence what a refusal means for the token. It returns a tokenError if another token may help.
-func explain(m *facts, err error) error {
+// explainAPIError turns a refusal of the cloud's API into words about the token. It returns a tokenError if another token
+// may help.
+func explainAPIError(m *facts, err error) error {
 	refusal, _ := errors.AsType[*cloudhttp.APIError](err)
 	switch {
 	case refusal == nil:
@@ -129,7 +133,7 @@ func explain(m *facts, err error) error {
 	return remedy.Add(err, "try again")
 }
 
-// tokenError is what is wrong with a token, in our words.
+// tokenError says what is wrong with a token, in buoy's words instead of the API's.
 type tokenError string
 
 func (e tokenError) Error() string { return string(e) }

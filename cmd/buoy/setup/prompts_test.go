@@ -45,14 +45,14 @@ func TestCodeOrToken(t *testing.T) {
 		"a code":                {balancer, Options{}, code + "\n", code, "", "Code or API token: "},
 		"without dashes":        {balancer, Options{}, "dkp4ybp7apt3g4bj9v43gn7d72p0\n", "dkp4ybp7apt3g4bj9v43gn7d72p0", "", "Code or API token: "},
 		"a token, after Enter":  {balancer, Options{}, "\n" + token + "\n", "", token, "Code or API token: "},
-		"no cloud":              {own, Options{}, "", "", "", ""}, // freeAddresses asks
+		"no cloud":              {own, Options{}, "", "", "", ""}, // chooseFreeAddresses asks
 		"a witness":             {droplet(), Options{}, code + "\n", code, "", "Code from a balancer: "},
 		"the member is known":   {balancer, Options{Join: "10.114.0.2:7400"}, "", "", "", ""},
 		"flags of the first":    {balancer, Options{TokenFile: "/root/token"}, "", "", "", ""},
 		"nothing must be asked": {balancer, Options{Yes: true}, "", "", "", ""},
 	} {
 		s, shown := answering(t, test.o, test.typed)
-		if err := s.findCode(t.Context(), test.m); err != nil || s.code != test.code || s.token != test.token {
+		if err := s.readCodeOrToken(t.Context(), test.m); err != nil || s.code != test.code || s.token != test.token {
 			t.Errorf("%s: code %q, token %q, %v", name, s.code, s.token, err)
 		}
 		if !strings.Contains(shown.String(), test.asks) || test.asks == "" && shown.Len() > 0 {
@@ -74,7 +74,7 @@ func TestCodeOrAddress(t *testing.T) {
 		"10.114.0.0\n":    "10.114.0.0 stands for the whole network, and no machine can have it.\nCode or free address: ",
 	} {
 		s, shown := answering(t, Options{}, typed+code+"\n")
-		if _, err := s.freeAddresses(t.Context(), &facts{}, "eth0", netip.MustParsePrefix("10.114.0.2/24")); err != nil || s.code != code {
+		if _, err := s.chooseFreeAddresses(t.Context(), &facts{}, "eth0", netip.MustParsePrefix("10.114.0.2/24")); err != nil || s.code != code {
 			t.Errorf("%q: code %q, %v", typed, s.code, err)
 		}
 		if !strings.HasSuffix(shown.String(), want) {
@@ -101,7 +101,7 @@ func TestCodeIsAskedForAgain(t *testing.T) {
 	} {
 		s, shown := answering(t, Options{}, right+"\n")
 		s.code = typed
-		if answer, err := s.redeem(t.Context(), droplet()); err != nil || answer.Cluster != "web" || !strings.Contains(shown.String(), want) {
+		if answer, err := s.redeemCode(t.Context(), droplet()); err != nil || answer.Cluster != "web" || !strings.Contains(shown.String(), want) {
 			t.Errorf("%s: %+v, %v, shown %q, want %q", typed, answer, err, shown, want)
 		}
 	}
@@ -110,7 +110,7 @@ func TestCodeIsAskedForAgain(t *testing.T) {
 // TestTokenIsAskedForAgain: a token with an arrow key in it cannot be sent, and the answer is still hidden.
 func TestTokenIsAskedForAgain(t *testing.T) {
 	s, shown := answering(t, Options{}, "dop_v1_\x1b[A\n\x04")
-	_, err := s.askForToken(t.Context(), droplet(), "")
+	_, err := s.promptForToken(t.Context(), droplet(), "")
 	if want := "This token contains an invisible character (U+001B); remove it.\nPlease paste another one."; !errors.Is(err, context.Canceled) || !strings.Contains(shown.String(), want) {
 		t.Errorf("%v, shown %q, want %q", err, shown, want)
 	}
@@ -129,7 +129,7 @@ func TestRefusedTokenIsReplaced(t *testing.T) {
 	m := droplet()
 	m.config = &config.Config{Provider: config.Provider{Cloud: &config.Cloud{APIURL: api.URL, MetadataURL: metadata.URL, Instance: 101}}}
 	for old, want := range map[string]int{"dop_v1_revoked\n": 1, "dop_v1_good\n": 0} {
-		if err := os.WriteFile(s.secretFile("do-token"), []byte(old), 0o600); err != nil {
+		if err := os.WriteFile(s.pathBesideConfig("do-token"), []byte(old), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		a, err := s.openAccount(t.Context(), m)
@@ -137,7 +137,7 @@ func TestRefusedTokenIsReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &plan{}
-		if s.addFile(p, "do-token", a.token); len(p.files) != want || a.token != "dop_v1_good" {
+		if s.planSecretFile(p, "do-token", a.token); len(p.files) != want || a.token != "dop_v1_good" {
 			t.Errorf("with %s there, setup writes %v", old, p.files)
 		}
 	}
@@ -149,7 +149,7 @@ func TestWrongFlags(t *testing.T) {
 	if name, err := s.findName(t.Context(), droplet()); err == nil {
 		t.Errorf("--name lb_1: the name is %s", name)
 	}
-	if private, err := s.findPrivate(t.Context(), droplet()); err == nil {
+	if private, err := s.findPrivateAddr(t.Context(), droplet()); err == nil {
 		t.Errorf("--listen 0.0.0.0: the address is %s", private)
 	}
 }
@@ -159,7 +159,7 @@ func TestChooseLine(t *testing.T) {
 	lines := []string{"203.0.113.9, here", "203.0.113.10, free"}
 	for typed, want := range map[string]int{"\n": 0, "2\n": 1, "203.0.113.10\n": 1, "3\n203.0.113\n1\n": 0} {
 		s, shown := answering(t, Options{}, typed)
-		if got, err := s.chooseLine(t.Context(), "Which address?", lines, "--ip"); err != nil || got != want {
+		if got, err := s.promptForChoice(t.Context(), "Which address?", lines, "--ip"); err != nil || got != want {
 			t.Errorf("%q: %d, %v\n%s", typed, got, err, shown)
 		}
 	}
@@ -176,7 +176,7 @@ func TestPrivateAddresses(t *testing.T) {
 		for p := range strings.FieldsSeq(own) {
 			all = append(all, netip.MustParsePrefix(p))
 		}
-		if got := strings.Join(privateAmong(all, []netip.Addr{addr("10.114.0.200")}), " "); got != want {
+		if got := strings.Join(filterPrivateAddrs(all, []netip.Addr{addr("10.114.0.200")}), " "); got != want {
 			t.Errorf("%s: %q, want %q", own, got, want)
 		}
 	}
@@ -185,11 +185,11 @@ func TestPrivateAddresses(t *testing.T) {
 // TestPrintAsksNothing: what only --yes or an answer permits is no question of --print.
 func TestPrintAsksNothing(t *testing.T) {
 	s, out := newSetup(t, Options{Print: true})
-	if err := s.goOn(t.Context(), "Continue?", false); err != nil {
+	if err := s.confirmOrStop(t.Context(), "Continue?", false); err != nil {
 		t.Error(err)
 	}
 	p := &plan{haproxy: haproxycfg.Plan{ManualReason: "Puppet writes it", Added: []haproxycfg.Line{{Text: "monitor-uri /buoy-health"}}}}
-	if err := s.confirm(t.Context(), p); err == nil || !strings.Contains(out.String(), "does not change haproxy.cfg: Puppet writes it") || strings.Contains(out.String(), "would") {
+	if err := s.confirmPlan(t.Context(), p); err == nil || !strings.Contains(out.String(), "does not change haproxy.cfg: Puppet writes it") || strings.Contains(out.String(), "would") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
