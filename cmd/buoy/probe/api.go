@@ -19,23 +19,24 @@ import (
 
 const (
 	requestTimeout = 4 * time.Second
-	maxAnswer      = 1 << 20         // bytes
-	postGap        = 2 * time.Second // between two POSTs (flipop PR #11: a quick second move may go wrong)
+	maxAnswerBytes = 1 << 20
+	// minPostInterval is the minimum time between two POSTs, because a quick second move may go wrong (flipop PR #11).
+	minPostInterval = 2 * time.Second
 )
 
 // api sends single requests to a cloud's API. Not safe for concurrent use.
 type api struct {
 	endpoints
-	o      Options
-	number string // of the address at Hetzner
-	base   *url.URL
-	gap    time.Duration // from the answer to one POST to the next POST
-	client *http.Client
-	limits Limits
-	posted time.Time // when the last POST ended
-	// unanswered is when the last POST without an answer ended. The cloud may still carry it out.
-	unanswered time.Time
-	// target is the machine that the cloud was last asked to give the address to; 0 if that is known to have failed.
+	options      Options
+	hetznerID    string // the ID of the floating IP at Hetzner
+	base         *url.URL
+	postInterval time.Duration // from the answer to one POST to the next POST
+	client       *http.Client
+	limits       Limits
+	lastPostAt   time.Time // when the last POST ended
+	// lastUnansweredAt is when the last POST without an answer ended. The cloud may still carry it out.
+	lastUnansweredAt time.Time
+	// target is the machine to which the last assign was to move the address; 0 if that assign is known to have failed.
 	target int
 }
 
@@ -44,20 +45,20 @@ func newAPI(o Options) (*api, error) {
 	if err != nil || (base.Scheme != "http" && base.Scheme != "https") || base.Host == "" || base.User != nil {
 		return nil, fmt.Errorf("want http(s)://HOST[:PORT]/ as the API's address")
 	}
-	a := &api{o: o, base: base, gap: postGap, client: &http.Client{
+	a := &api{options: o, base: base, postInterval: minPostInterval, client: &http.Client{
 		Timeout:       requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	a.endpoints = a.digitalOcean(o.IP)
+	a.endpoints = a.newDigitalOceanEndpoints(o.IP)
 	if o.Cloud == Hetzner {
-		a.endpoints = a.hetzner(o.IP)
+		a.endpoints = a.newHetznerEndpoints(o.IP)
 	}
 	return a, nil
 }
 
 // Answer is the API's answer to a request.
 type Answer struct {
-	Status  int    `json:"status"` // 0: no answer
+	Status  int    `json:"status"` // the HTTP status; 0 if there was no answer
 	ID      string `json:"id,omitempty"`
 	Message string `json:"message,omitempty"`
 }
@@ -73,30 +74,30 @@ func (a Answer) String() string {
 	return fmt.Sprintf("%d %s %q", a.Status, a.ID, a.Message)
 }
 
-func (a Answer) ok() bool { return a.Status/100 == 2 }
+func (a Answer) isSuccess() bool { return a.Status/100 == 2 }
 
-// holding is the state of the address that one GET shows.
-type holding struct {
+// addressState is the state of the address that one GET shows.
+type addressState struct {
 	Answer
-	at     time.Time // when the answer had arrived
-	holder int       // 0: null
-	locked bool
+	receivedAt time.Time // when the answer had arrived
+	holder     int       // the ID of the machine; 0 if no machine has the address
+	locked     bool
 
-	machineName string // the cloud's word for it
+	machineName string // the cloud's word for a machine: droplet or server
 }
 
 // String returns the machine that holds the address, or the answer if it shows none.
-func (h holding) String() string {
+func (h addressState) String() string {
 	switch {
-	case !h.ok():
+	case !h.isSuccess():
 		return h.Answer.String()
 	case h.locked:
-		return h.name() + ", locked"
+		return h.describeHolder() + ", locked"
 	}
-	return h.name()
+	return h.describeHolder()
 }
 
-func (h holding) name() string {
+func (h addressState) describeHolder() string {
 	if h.holder == 0 {
 		return "no " + h.machineName
 	}
@@ -106,53 +107,56 @@ func (h holding) name() string {
 // assignment is a POST that the API accepted or refused.
 type assignment struct {
 	Answer
-	begun, at time.Time // when the request began and when its answer had arrived
-	action    int
-	state     string
+	sentAt, receivedAt time.Time // when the request began and when its answer had arrived
+	actionID           int
+	state              string
 }
 
-// do sends one request. The Answer also holds its errors.
-func (a *api) do(ctx context.Context, method, path string, order any) (Answer, body) {
+// requestJSON sends one request with payload as its JSON body, and returns the decoded answer. If the request fails, the
+// Answer has status 0 and the error as its message.
+func (a *api) requestJSON(ctx context.Context, method, path string, payload any) (Answer, answerBody) {
 	var text []byte
-	if order != nil {
-		text, _ = json.Marshal(order) // strings and numbers cause no error
+	if payload != nil {
+		text, _ = json.Marshal(payload) // Strings and numbers cause no error.
 	}
 	path, query, _ := strings.Cut(path, "?")
 	u := a.base.JoinPath(path)
 	u.RawQuery = query
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(text))
 	if err != nil {
-		return Answer{Message: oneline.Of(err.Error())}, body{}
+		return Answer{Message: oneline.Of(err.Error())}, answerBody{}
 	}
-	req.Header.Set("Authorization", "Bearer "+a.o.Token)
+	req.Header.Set("Authorization", "Bearer "+a.options.Token)
 	req.Header.Set("Content-Type", "application/json")
-	req.Header.Set("User-Agent", a.o.UserAgent)
-	status, header, content, err := send(a.client, req)
+	req.Header.Set("User-Agent", a.options.UserAgent)
+	status, header, content, err := sendRequest(a.client, req)
 	if status != 0 {
 		a.updateLimits(status, header)
 	}
 	if err != nil {
-		return Answer{Message: oneline.Of(err.Error())}, body{}
+		return Answer{Message: oneline.Of(err.Error())}, answerBody{}
 	}
-	var b body
+	var b answerBody
 	if err := json.Unmarshal(content, &b); err != nil {
-		return Answer{Status: status, ID: "not JSON", Message: oneline.Of(string(content))}, body{}
+		return Answer{Status: status, ID: "not JSON", Message: oneline.Of(string(content))}, answerBody{}
 	}
 	oneline.CleanFields(&b, oneline.Of)
 	return Answer{Status: status, ID: cmp.Or(b.ID, b.Error.Code), Message: cmp.Or(b.Message, b.Error.Message)}, b
 }
 
-// send sends a request and returns the beginning of the answer's body. The status is 0 if there is no answer.
-func send(client *http.Client, req *http.Request) (status int, header http.Header, content []byte, err error) {
+// sendRequest sends a request, and returns at most maxAnswerBytes of the answer's body. The status is 0 if there is no
+// answer.
+func sendRequest(client *http.Client, req *http.Request) (status int, header http.Header, content []byte, err error) {
 	resp, err := client.Do(req)
 	if err != nil {
 		return 0, nil, nil, err
 	}
 	defer resp.Body.Close()
-	content, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	content, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
 	return resp.StatusCode, resp.Header, content, err
 }
 
+// updateLimits counts a request, and records the rate limits in the headers of its answer.
 func (a *api) updateLimits(status int, header http.Header) {
 	number := func(name string) int {
 		n, err := strconv.Atoi(header.Get(name))
@@ -162,7 +166,8 @@ func (a *api) updateLimits(status int, header http.Header) {
 		return n
 	}
 	a.limits.Requests++
-	a.limits.Limit, a.limits.Remaining = number("Ratelimit-Limit"), number("Ratelimit-Remaining")
+	a.limits.Limit = number("Ratelimit-Limit")
+	a.limits.Remaining = number("Ratelimit-Remaining")
 	if reset := number("Ratelimit-Reset"); reset > 0 {
 		a.limits.ResetIn = time.Until(time.Unix(int64(reset), 0)).Round(time.Second).String()
 	}
@@ -172,47 +177,50 @@ func (a *api) updateLimits(status int, header http.Header) {
 	}
 }
 
-// read reads the address. running says that an action is known to run on it.
-func (a *api) read(ctx context.Context, running bool) holding {
-	answer, b := a.do(ctx, http.MethodGet, a.address, nil)
-	h := holding{Answer: answer, at: time.Now(), machineName: a.machine}
-	if !h.ok() {
+// readAddress reads the address with one GET. If running is set, an action is known to run on the address, so the address
+// counts as locked.
+func (a *api) readAddress(ctx context.Context, running bool) addressState {
+	answer, b := a.requestJSON(ctx, http.MethodGet, a.addressPath, nil)
+	h := addressState{Answer: answer, receivedAt: time.Now(), machineName: a.machineNoun}
+	if !h.isSuccess() {
 		return h
 	}
-	holder, locked, ok := b.holder()
+	holder, locked, ok := b.findHolder()
 	if !ok {
 		h.Answer = Answer{Message: "the answer is not about an address: " + answer.String()}
 		return h
 	}
-	h.holder, h.locked = holder, locked || running
+	h.holder = holder
+	h.locked = locked || running
 	return h
 }
 
-// waitGap waits until the next POST is allowed.
-func (a *api) waitGap(ctx context.Context) error { return clock.Sleep(ctx, a.gap-time.Since(a.posted)) }
+func (a *api) waitUntilPostAllowed(ctx context.Context) error {
+	return clock.Sleep(ctx, a.postInterval-time.Since(a.lastPostAt))
+}
 
-// assign sends one POST, after the gap.
-func (a *api) assign(ctx context.Context, machine int) (assignment, error) {
-	if err := a.waitGap(ctx); err != nil {
+// assignAddress waits until a POST is allowed, and sends one POST that moves the address to the machine.
+func (a *api) assignAddress(ctx context.Context, machine int) (assignment, error) {
+	if err := a.waitUntilPostAllowed(ctx); err != nil {
 		return assignment{}, err
 	}
 	begun := time.Now()
 	// The request is not cancelled, because it must be known whether it was accepted. The client's timeout ends it.
-	answer, b := a.do(context.WithoutCancel(ctx), http.MethodPost, a.address+a.assignPath, a.order(machine))
-	a.posted = time.Now()
+	answer, b := a.requestJSON(context.WithoutCancel(ctx), http.MethodPost, a.addressPath+a.assignPath, a.assignBody(machine))
+	a.lastPostAt = time.Now()
 	if answer.Status == 0 {
-		a.unanswered = a.posted
+		a.lastUnansweredAt = a.lastPostAt
 	}
-	if answer.Status == 0 || answer.ok() {
+	if answer.Status == 0 || answer.isSuccess() {
 		a.target = machine
 	}
-	return assignment{Answer: answer, begun: begun, at: a.posted, action: b.Action.ID, state: b.Action.Status}, nil
+	return assignment{Answer: answer, sentAt: begun, receivedAt: a.lastPostAt, actionID: b.Action.ID, state: b.Action.Status}, nil
 }
 
-// action reads the status of an action; "" if there is none.
-func (a *api) action(ctx context.Context, id int) (answer Answer, status string) {
-	answer, b := a.do(ctx, http.MethodGet, a.actionPath(id), nil)
-	if !answer.ok() {
+// fetchActionStatus returns the status of an action, or "" if the request fails.
+func (a *api) fetchActionStatus(ctx context.Context, id int) (answer Answer, status string) {
+	answer, b := a.requestJSON(ctx, http.MethodGet, a.actionPath(id), nil)
+	if !answer.isSuccess() {
 		return answer, ""
 	}
 	return answer, b.Action.Status

@@ -17,51 +17,53 @@ const (
 
 // endpoints are the requests of one cloud's API for one address.
 type endpoints struct {
-	machine    string                           // the cloud's word for it
-	address    string                           // path; "" until Hetzner's number of the address is known
-	assignPath string                           // path, after address
-	order      func(machine int) any            // the body of an assign
-	actionPath func(id int) string              // path
-	byHand     func(machine int) string         // the command that moves the address
-	find       func(ctx context.Context) Answer // sets address
+	machineNoun   string // the cloud's word for a machine: droplet or server
+	addressPath   string // "" until Hetzner's ID of the address is known
+	assignPath    string // follows addressPath
+	assignBody    func(machine int) any
+	actionPath    func(id int) string
+	manualCommand func(machine int) string         // the command with which the operator can move the address
+	findAddress   func(ctx context.Context) Answer // sets addressPath; nil if that is known from the start
 }
 
-func (a *api) digitalOcean(ip netip.Addr) endpoints {
+func (a *api) newDigitalOceanEndpoints(ip netip.Addr) endpoints {
 	e := endpoints{
-		machine: "droplet", address: "v2/reserved_ips/" + ip.String(), assignPath: "/actions",
-		order:  func(droplet int) any { return map[string]any{"type": "assign", "droplet_id": droplet} },
-		byHand: func(droplet int) string { return fmt.Sprintf("buoy assign %s %d", ip, droplet) },
+		machineNoun: "droplet", addressPath: "v2/reserved_ips/" + ip.String(), assignPath: "/actions",
+		assignBody:    func(droplet int) any { return map[string]any{"type": "assign", "droplet_id": droplet} },
+		manualCommand: func(droplet int) string { return fmt.Sprintf("buoy assign %s %d", ip, droplet) },
 	}
-	e.actionPath = func(id int) string { return fmt.Sprintf("%s/actions/%d", e.address, id) }
+	e.actionPath = func(id int) string { return fmt.Sprintf("%s/actions/%d", e.addressPath, id) }
 	if ip.Is6() {
-		e.address = "v2/reserved_ipv6/" + ip.String()
-		e.actionPath = func(id int) string { return fmt.Sprintf("v2/actions/%d", id) } // IPv6 addresses have no list of their own
+		e.addressPath = "v2/reserved_ipv6/" + ip.String()
+		// IPv6 addresses have no list of actions of their own.
+		e.actionPath = func(id int) string { return fmt.Sprintf("v2/actions/%d", id) }
 	}
 	return e
 }
 
-func (a *api) hetzner(ip netip.Addr) endpoints {
+func (a *api) newHetznerEndpoints(ip netip.Addr) endpoints {
 	return endpoints{
-		machine: "server", assignPath: "/actions/assign",
-		order:      func(server int) any { return map[string]any{"server": server} },
-		actionPath: func(id int) string { return fmt.Sprintf("actions/%d", id) },
-		byHand:     func(server int) string { return fmt.Sprintf("hcloud floating-ip assign %s %d", a.number, server) },
-		find:       func(ctx context.Context) Answer { return a.findFloatingIP(ctx, ip) },
+		machineNoun: "server", assignPath: "/actions/assign",
+		assignBody:    func(server int) any { return map[string]any{"server": server} },
+		actionPath:    func(id int) string { return fmt.Sprintf("actions/%d", id) },
+		manualCommand: func(server int) string { return fmt.Sprintf("hcloud floating-ip assign %s %d", a.hetznerID, server) },
+		findAddress:   func(ctx context.Context) Answer { return a.findFloatingIP(ctx, ip) },
 	}
 }
 
-// findFloatingIP searches the project's floating IPs for ip. An IPv6 one is a network.
+// findFloatingIP searches the floating IPs of the Hetzner project for ip, and stores its ID and path. An IPv6 floating IP is
+// a network that contains ip.
 func (a *api) findFloatingIP(ctx context.Context, ip netip.Addr) Answer {
 	for page := 1; page > 0; {
-		answer, b := a.do(ctx, http.MethodGet, fmt.Sprintf("floating_ips?per_page=50&page=%d", page), nil)
-		if !answer.ok() {
+		answer, b := a.requestJSON(ctx, http.MethodGet, fmt.Sprintf("floating_ips?per_page=50&page=%d", page), nil)
+		if !answer.isSuccess() {
 			return answer
 		}
 		for _, f := range b.FloatingIPs {
 			network, err := netip.ParsePrefix(f.IP)
 			if f.IP == ip.String() || err == nil && network.Contains(ip) {
-				a.number = strconv.Itoa(f.ID)
-				a.address = "floating_ips/" + a.number
+				a.hetznerID = strconv.Itoa(f.ID)
+				a.addressPath = "floating_ips/" + a.hetznerID
 				return answer
 			}
 		}
@@ -74,26 +76,27 @@ func (a *api) findFloatingIP(ctx context.Context, ip netip.Addr) Answer {
 	return Answer{Status: http.StatusNotFound, ID: "not_found", Message: "the token's project has no such floating IP"}
 }
 
-// get reads the address. Hetzner does not show whether an action runs on it, so the list of these is read first.
-func (a *api) get(ctx context.Context) holding {
-	if a.address == "" {
-		if answer := a.find(ctx); !answer.ok() {
-			return holding{Answer: answer}
+// fetchAddressState returns the holder of the address, and whether the address is locked. Hetzner's address does not show
+// whether an action runs on it, so there the list of running actions is read first.
+func (a *api) fetchAddressState(ctx context.Context) addressState {
+	if a.addressPath == "" {
+		if answer := a.findAddress(ctx); !answer.isSuccess() {
+			return addressState{Answer: answer}
 		}
 	}
 	running := false
-	if a.find != nil {
-		answer, b := a.do(ctx, http.MethodGet, a.address+"/actions?status=running", nil)
-		if !answer.ok() {
-			return holding{Answer: answer}
+	if a.findAddress != nil {
+		answer, b := a.requestJSON(ctx, http.MethodGet, a.addressPath+"/actions?status=running", nil)
+		if !answer.isSuccess() {
+			return addressState{Answer: answer}
 		}
 		running = len(b.Actions) > 0
 	}
-	return a.read(ctx, running)
+	return a.readAddress(ctx, running)
 }
 
-// body has the fields of all answers.
-type body struct {
+// answerBody has the fields of all answers of both clouds.
+type answerBody struct {
 	ID          string       `json:"id"`
 	Message     string       `json:"message"`
 	IP4         *reservedIP  `json:"reserved_ip"`
@@ -131,8 +134,8 @@ type floatingIP struct {
 	Server int    `json:"server"`
 }
 
-// holder returns the machine in an answer about the address. ok is false if the answer is about something else.
-func (b body) holder() (machine int, locked, ok bool) {
+// findHolder returns the machine in an answer about the address. ok is false if the answer is about something else.
+func (b answerBody) findHolder() (machine int, locked, ok bool) {
 	if b.FloatingIP != nil {
 		return b.FloatingIP.Server, false, true
 	}
@@ -142,8 +145,8 @@ func (b body) holder() (machine int, locked, ok bool) {
 	return 0, false, false
 }
 
-// ended reports whether the status of an action says that it has ended, at either cloud. Others are not known to.
-func ended(status string) bool {
+// hasActionEnded reports whether the status of an action is a final status at either cloud. An unknown status is not final.
+func hasActionEnded(status string) bool {
 	switch status {
 	case "completed", "errored", "done", "success", "error":
 		return true

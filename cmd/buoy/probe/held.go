@@ -14,41 +14,45 @@ import (
 )
 
 const (
-	heldAtOnce = 5
-	bytePeriod = 100 * time.Millisecond
-	// silentAfter is longer than the pause after which TCP repeats a packet that was lost at the beginning of a move.
-	silentAfter = 15 * time.Second
+	heldConnections = 5
+	byteInterval    = 100 * time.Millisecond
+	// silenceTimeout is how long a connection may go without an acknowledgement before it counts as silent. It is longer
+	// than TCP's delay before it resends a packet that was lost at the beginning of a move.
+	silenceTimeout = 15 * time.Second
 )
 
-// fates say what becomes of connections that are open when the address moves.
-var fates = []struct{ name, meaning string }{
+// connectionOutcomes lists what can happen to a connection that is open when the address moves.
+var connectionOutcomes = []struct{ name, meaning string }{
 	{"reset", "the new holder gets their packets"},
 	{"continues", "the old holder still gets their packets"},
 	{"silence", "the cloud or a firewall drops their packets"},
 	{"ended", "by the server, before the move was over: it needs a longer timeout for requests"},
 }
 
-// holdOpen holds connections through the address during a move, as [hold] does, unless this machine is one of the two: it
-// may reach itself at the address.
-func (p *Probe) holdOpen(ctx context.Context) func() map[string]int {
-	if p.report.Here != 0 || network.IsOwn(p.o.IP) {
+// holdServiceConnections opens connections through the address, and holds them as [holdConnections] does. It opens none if
+// this machine is one of the two or has the address, because the connections might not leave the machine.
+func (p *Probe) holdServiceConnections(ctx context.Context) func() map[string]int {
+	if p.report.Here != 0 || network.IsOwn(p.options.IP) {
 		return func() map[string]int { return nil }
 	}
-	held, request := p.service.open(ctx)
-	return hold(ctx, held, request, p.silentAfter)
+	held, request := p.service.openConnections(ctx)
+	return holdConnections(ctx, held, request, p.silenceTimeout)
 }
 
-// open opens connections to the service. request is the beginning of what the service expects on each.
-func (s *service) open(ctx context.Context) (held []*net.TCPConn, request string) {
+// openConnections opens connections to the service. request is the beginning of a request that never ends, so that the
+// service keeps waiting on each connection.
+func (s *service) openConnections(ctx context.Context) (held []*net.TCPConn, request string) {
 	u, err := url.Parse(s.url)
 	if err != nil {
 		return nil, ""
 	}
-	port, request := "80", "GET / HTTP/1.1\r\nHost: "+u.Host+"\r\nX-Probe: "
+	port := "80"
+	request = "GET / HTTP/1.1\r\nHost: " + u.Host + "\r\nX-Probe: "
 	if u.Scheme == "https" {
-		port, request = "443", "\x16\x03\x01\x40\x00\x01\x00\x3f\xfc\x03\x03" // the greeting of a TLS client, 16 KiB long
+		port = "443"
+		request = "\x16\x03\x01\x40\x00\x01\x00\x3f\xfc\x03\x03" // the start of a ClientHello of 16 KiB
 	}
-	for range heldAtOnce {
+	for range heldConnections {
 		conn, err := s.dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
 		if err == nil {
 			held = append(held, conn.(*net.TCPConn))
@@ -57,14 +61,14 @@ func (s *service) open(ctx context.Context) (held []*net.TCPConn, request string
 	return held, request
 }
 
-// hold sends request on each connection and then a byte every 100 ms, until ctx ends or its fate is clear. Call the returned
-// function when the address has moved; it returns how many connections have each fate.
-func hold(ctx context.Context, held []*net.TCPConn, request string, silentAfter time.Duration) func() map[string]int {
+// holdConnections sends request on each connection and then a byte every 100 ms, until ctx ends or the connection's outcome
+// is clear. Call the returned function when the address has moved; it returns how many connections have each outcome.
+func holdConnections(ctx context.Context, held []*net.TCPConn, request string, silenceTimeout time.Duration) func() map[string]int {
 	moved, found := make(chan struct{}), make(chan string, len(held))
 	for _, c := range held {
 		go func() {
 			defer func() { _ = c.Close() }()
-			found <- fate(ctx, c, request, moved, silentAfter)
+			found <- awaitOutcome(ctx, c, request, moved, silenceTimeout)
 		}()
 	}
 	return func() map[string]int {
@@ -73,16 +77,17 @@ func hold(ctx context.Context, held []*net.TCPConn, request string, silentAfter 
 		for range held {
 			count[<-found]++
 		}
-		delete(count, "") // ctx has ended before their fate was clear
+		delete(count, "") // These connections had no outcome when ctx ended.
 		return count
 	}
 }
 
-// fate returns the name of what becomes of c; "" if ctx ends first.
-func fate(ctx context.Context, c *net.TCPConn, next string, moved <-chan struct{}, silentAfter time.Duration) string {
-	sent, before := 0, 0 // bytes in all, and before the address had moved
-	var limit time.Time
-	for ; clock.Sleep(ctx, bytePeriod) == nil; next = "x" {
+// awaitOutcome writes to c until its outcome is clear, and returns the outcome's name in connectionOutcomes. It returns ""
+// if ctx ends first.
+func awaitOutcome(ctx context.Context, c *net.TCPConn, next string, moved <-chan struct{}, silenceTimeout time.Duration) string {
+	var sent, sentBeforeMove int // counts of bytes
+	var deadline time.Time
+	for ; clock.Sleep(ctx, byteInterval) == nil; next = "x" {
 		confirmed, ended, err := network.Confirmed(c)
 		if ended {
 			return "ended"
@@ -100,27 +105,29 @@ func fate(ctx context.Context, c *net.TCPConn, next string, moved <-chan struct{
 			continue
 		}
 		switch {
-		case limit.IsZero():
-			before, limit = sent, time.Now().Add(silentAfter)
-		case confirmed > before:
+		case deadline.IsZero():
+			sentBeforeMove = sent
+			deadline = time.Now().Add(silenceTimeout)
+		case confirmed > sentBeforeMove:
 			return "continues"
-		case time.Now().After(limit):
+		case time.Now().After(deadline):
 			return "silence"
 		}
 	}
 	return ""
 }
 
-// heldText returns what has become of the connections.
-func (r *Report) heldText() string {
+// describeHeldConnections returns what has happened to the connections that were open during the moves.
+func (r *Report) describeHeldConnections() string {
 	count, all := map[string]int{}, 0
 	for _, m := range r.Moves {
 		for name, n := range m.Held {
-			count[name], all = count[name]+n, all+n
+			count[name] += n
+			all += n
 		}
 	}
 	var parts []string
-	for _, f := range fates {
+	for _, f := range connectionOutcomes {
 		if n := count[f.name]; n > 0 {
 			parts = append(parts, fmt.Sprintf("%s (%d of %d): %s", f.name, n, all, f.meaning))
 		}

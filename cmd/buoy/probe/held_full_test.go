@@ -43,16 +43,16 @@ func TestOpenConnections(t *testing.T) {
 			p := c.probe(t, func(o *Options) {
 				o.URL, o.MetadataURL, o.Patience = "http://"+ip.String()+"/", metadata.URL, time.Second
 			})
-			p.api.gap = 0
+			p.api.postInterval = 0
 			if strings.HasPrefix(want, "silence") {
-				p.silentAfter = time.Second
+				p.silenceTimeout = time.Second
 			}
 			p.service.dial = n.dial
 			_, err = p.Check(t.Context())
 			must(t, err)
 			r, err := p.Run(t.Context())
 			must(t, err)
-			if got := r.heldText(); !strings.HasPrefix(got, want) {
+			if got := r.describeHeldConnections(); !strings.HasPrefix(got, want) {
 				t.Errorf("%s", got)
 			}
 		})

@@ -17,15 +17,15 @@ func TestConnectionsThatTheServerEnds(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer l.Close()
-	held, request := newService("http://" + l.Addr().String()).open(t.Context())
-	fates := hold(t.Context(), held, request, time.Minute)
+	held, request := newService("http://" + l.Addr().String()).openConnections(t.Context())
+	fates := holdConnections(t.Context(), held, request, time.Minute)
 	for range held {
 		conn, err := l.Accept()
 		must(t, err)
 		defer conn.Close()
 		must(t, conn.(*net.TCPConn).CloseWrite())
 	}
-	if got := fates(); got["ended"] != heldAtOnce {
+	if got := fates(); got["ended"] != heldConnections {
 		t.Errorf("%v", got)
 	}
 }
@@ -37,8 +37,8 @@ func TestFateUnknown(t *testing.T) {
 	must(t, err)
 	defer l.Close()
 	ctx, interrupt := context.WithCancel(t.Context())
-	held, request := newService("http://" + l.Addr().String()).open(ctx)
-	fates := hold(ctx, held, request, time.Minute)
+	held, request := newService("http://" + l.Addr().String()).openConnections(ctx)
+	fates := holdConnections(ctx, held, request, time.Minute)
 	interrupt()
 	if got := fates(); len(got) > 0 {
 		t.Errorf("%v", got)

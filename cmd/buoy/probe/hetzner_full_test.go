@@ -56,7 +56,7 @@ func TestHetzner(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer p.Close()
-			p.api.gap = 0
+			p.api.postInterval = 0
 			if holder, err := p.Check(t.Context()); err != nil || holder != 101 {
 				t.Fatalf("Check = %d, %v", holder, err)
 			}

@@ -14,24 +14,24 @@ import (
 )
 
 const (
-	metadataPeriod  = 100 * time.Millisecond
-	metadataTimeout = time.Second
+	metadataInterval = 100 * time.Millisecond
+	metadataTimeout  = time.Second
 )
 
-// metadata is a client of the metadata service of this machine.
-type metadata struct {
+// metadataClient reads DigitalOcean's metadata service on this machine.
+type metadataClient struct {
 	url    string
 	client *http.Client
 	ip     netip.Addr
 }
 
-func newMetadata(base string, ip netip.Addr) (*metadata, error) {
+func newMetadataClient(base string, ip netip.Addr) (*metadataClient, error) {
 	u, err := url.Parse(base)
 	if err != nil || u.Scheme != "http" || u.Host == "" {
 		return nil, fmt.Errorf("want http://HOST[:PORT]/ as the metadata service's address")
 	}
-	return &metadata{url: u.JoinPath("metadata/v1.json").String(), ip: ip, client: &http.Client{
-		// No proxy: it would answer with its own metadata.
+	return &metadataClient{url: u.JoinPath("metadata/v1.json").String(), ip: ip, client: &http.Client{
+		// The Transport uses no proxy, because a proxy would answer with its own metadata.
 		Timeout: metadataTimeout, Transport: &http.Transport{DisableKeepAlives: true},
 	}}, nil
 }
@@ -41,13 +41,13 @@ type activeIP struct {
 	IP     netip.Addr `json:"ip_address"`
 }
 
-// get returns the machine's droplet ID, and whether its metadata shows the address as its own.
-func (m *metadata) get(ctx context.Context) (droplet int, holds bool, err error) {
+// fetchSelf returns the machine's droplet ID, and whether its metadata shows the address as its own.
+func (m *metadataClient) fetchSelf(ctx context.Context) (droplet int, holds bool, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.url, nil)
 	if err != nil {
 		return 0, false, err
 	}
-	status, _, content, err := send(m.client, req)
+	status, _, content, err := sendRequest(m.client, req)
 	if err != nil {
 		return 0, false, err
 	}
@@ -71,21 +71,24 @@ func (m *metadata) get(ctx context.Context) (droplet int, holds bool, err error)
 	return self.Droplet, reserved.Active && reserved.IP == m.ip, nil
 }
 
-// watch stores in changed when the metadata first shows that the machine holds the address, or no longer does if want
-// is false. It stores nothing if it never showed the opposite, because this move did not cause that.
-func (m *metadata) watch(ctx context.Context, want bool, changed *atomic.Pointer[time.Time]) {
-	for before := false; ; {
-		_, holds, err := m.get(ctx)
+// watchForChange polls the metadata, and stores in changed the time at which it first agrees with want: whether this machine
+// holds the address. It stores nothing unless it has seen the opposite first, because otherwise this move has not caused the
+// state.
+func (m *metadataClient) watchForChange(ctx context.Context, want bool, changed *atomic.Pointer[time.Time]) {
+	sawOpposite := false
+	for {
+		_, holds, err := m.fetchSelf(ctx)
 		switch {
 		case err != nil:
+			// The next poll tries again.
 		case holds != want:
-			before = true
-		case before:
+			sawOpposite = true
+		case sawOpposite:
 			now := time.Now()
 			changed.Store(&now)
 			return
 		}
-		if clock.Sleep(ctx, metadataPeriod) != nil {
+		if clock.Sleep(ctx, metadataInterval) != nil {
 			return
 		}
 	}

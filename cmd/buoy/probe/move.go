@@ -14,93 +14,99 @@ import (
 )
 
 const (
-	moveWait = 3 * time.Minute // the longest time for one move
-	slowDown = 5 * time.Second // after a 429
+	// moveTimeout is the longest time for one move.
+	moveTimeout = 3 * time.Minute
+	// rateLimitDelay is the wait after an answer with status 429.
+	rateLimitDelay = 5 * time.Second
 
-	unknown = "unknown" // the state of an action about which the API says nothing: 403, 404, or 5xx twice
+	// actionUnknown is the state of an action that the API does not show: it has answered 403, 404, or twice 5xx.
+	actionUnknown = "unknown"
 )
 
-// move moves the address to a droplet and measures when each effect becomes visible.
-func (p *Probe) move(ctx context.Context, to int) error {
+// measureMove moves the address to a machine, and measures when each effect becomes visible.
+func (p *Probe) measureMove(ctx context.Context, to int) error {
 	if err := p.waitUnlocked(ctx); err != nil {
 		return err
 	}
-	if err := p.api.waitGap(ctx); err != nil {
+	if err := p.api.waitUntilPostAllowed(ctx); err != nil {
 		return err
 	}
-	m := &Move{To: to, from: p.other(to)}
-	watching, stop := context.WithCancel(ctx)
+	m := &Move{To: to, from: p.otherMachine(to)}
+	watchCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	responses := p.service.watch(watching)
-	holding, drop := context.WithCancel(ctx)
-	defer drop()
-	fates := p.holdOpen(holding)
+	responses := p.service.watchResponses(watchCtx)
+	holdCtx, stopHolding := context.WithCancel(ctx)
+	defer stopHolding()
+	outcomes := p.holdServiceConnections(holdCtx)
 	var metadata atomic.Pointer[time.Time]
 	if p.report.Here != 0 {
-		go p.metadata.watch(watching, p.report.Here == to, &metadata)
+		go p.metadata.watchForChange(watchCtx, p.report.Here == to, &metadata)
 	}
 	err := p.assignAndFollow(ctx, m, &metadata)
 	stop()
-	m.addResponses(responses(), p.difference())
+	m.addResponses(responses(), p.compareBaselines())
 	if err != nil {
 		return err
 	}
 	if changed := metadata.Load(); changed != nil {
-		m.Metadata = m.since(*changed)
+		m.Metadata = m.elapsedUntil(*changed)
 	}
-	m.Held = fates()
+	m.Held = outcomes()
 	p.report.Moves = append(p.report.Moves, *m)
 	return nil
 }
 
-// waitUnlocked waits until the address is unlocked: the API may have queued a second assign.
+// waitUnlocked waits until the address is unlocked. The API may still be working on a second assign.
 func (p *Probe) waitUnlocked(ctx context.Context) error {
-	deadline := time.Now().Add(moveWait)
+	deadline := time.Now().Add(moveTimeout)
 	for {
-		h := p.api.get(ctx)
-		if h.ok() && !h.locked {
+		h := p.api.fetchAddressState(ctx)
+		if h.isSuccess() && !h.locked {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%s is still moving: %s", p.o.IP, h)
+			return fmt.Errorf("%s is still moving: %s", p.options.IP, h)
 		}
-		if err := p.pause(ctx); err != nil {
+		if err := p.waitBetweenReads(ctx); err != nil {
 			return err
 		}
 	}
 }
 
 func (p *Probe) assignAndFollow(ctx context.Context, m *Move, metadata *atomic.Pointer[time.Time]) error {
-	a, err := p.api.assign(ctx, m.To)
+	a, err := p.api.assignAddress(ctx, m.To)
 	if err != nil {
 		return err
 	}
-	if !a.ok() {
+	if !a.isSuccess() {
 		return fmt.Errorf("the API refuses the move: %s", a.Answer)
 	}
-	if err := p.follow(ctx, m, a); err != nil {
+	if err := p.followMove(ctx, m, a); err != nil {
 		return err
 	}
 	return p.waitServed(ctx, m.To, metadata)
 }
 
-// follow reads the address and the action in turn until both show that the move is over.
-func (p *Probe) follow(ctx context.Context, m *Move, a assignment) error {
-	m.begun, m.action, m.Accept, m.State = a.begun, a.action, a.Answer, a.state
-	m.Accepted = m.since(a.at)
-	deadline := time.Now().Add(moveWait)
+// followMove reads the address and the action in turn until both show that the move is over.
+func (p *Probe) followMove(ctx context.Context, m *Move, a assignment) error {
+	m.begun = a.sentAt
+	m.actionID = a.actionID
+	m.Accept = a.Answer
+	m.State = a.state
+	m.Accepted = m.elapsedUntil(a.receivedAt)
+	deadline := time.Now().Add(moveTimeout)
 	for turn := 0; ; turn++ {
-		if err := clock.Sleep(ctx, p.o.Poll); err != nil {
+		if err := clock.Sleep(ctx, p.options.Poll); err != nil {
 			return err
 		}
-		answer := p.read(ctx, m, turn%2 == 0)
+		answer := p.pollMove(ctx, m, turn%2 == 0)
 		switch answer.Status {
 		case http.StatusTooManyRequests:
-			_ = clock.Sleep(ctx, slowDown) // the next sleep returns its error
+			_ = clock.Sleep(ctx, rateLimitDelay) // If ctx ends, the next sleep returns the error.
 		case http.StatusUnauthorized:
 			return fmt.Errorf("the token is no longer accepted: %s", answer)
 		}
-		if m.over() {
+		if m.isFinished() {
 			return nil
 		}
 		if m.State == "errored" || m.State == "error" {
@@ -111,54 +117,57 @@ func (p *Probe) follow(ctx context.Context, m *Move, a assignment) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("not finished after %v; the action is %q, the last answer: %s", moveWait, m.State, cmp.Or(m.last, "nothing"))
+			return fmt.Errorf("not finished after %v; the action is %q, the last answer: %s", moveTimeout, m.State, cmp.Or(m.lastState, "nothing"))
 		}
 	}
 }
 
-// read reads the address or, unless it has ended or has no ID, the action.
-func (p *Probe) read(ctx context.Context, m *Move, address bool) Answer {
-	if address || m.Completed != nil || m.action == 0 {
-		h := p.api.get(ctx)
-		if h.ok() {
+// pollMove reads the address if address is set, and otherwise the action. If the action has ended or has no ID, it always
+// reads the address.
+func (p *Probe) pollMove(ctx context.Context, m *Move, address bool) Answer {
+	if address || m.Completed != nil || m.actionID == 0 {
+		h := p.api.fetchAddressState(ctx)
+		if h.isSuccess() {
 			m.addView(h)
 		}
 		return h.Answer
 	}
-	answer, status := p.api.action(ctx, m.action)
+	answer, status := p.api.fetchActionStatus(ctx, m.actionID)
 	m.setAction(answer, status)
 	return answer
 }
 
-// assignAgain records how the API answers a second assign while the first move is under way. It names the same
-// droplet, so it does no harm.
+// assignAgain records, once, how the API answers a second assign while the first move is under way. The second assign names
+// the same machine, so it does no harm.
 func (p *Probe) assignAgain(ctx context.Context, to int) error {
-	if to == p.report.Home || p.report.Second != nil || len(p.report.Moves) > 0 || time.Since(p.api.posted) < postGap {
+	if to == p.report.Home || p.report.Second != nil || len(p.report.Moves) > 0 || time.Since(p.api.lastPostAt) < minPostInterval {
 		return nil
 	}
-	a, err := p.api.assign(ctx, to)
+	a, err := p.api.assignAddress(ctx, to)
 	if err == nil {
 		p.report.Second = &a.Answer
 	}
 	return err
 }
 
-// waitServed waits until the new holder answers and the metadata shows the move, for Patience at most. It stores the
-// baseline of a droplet that had none.
+// waitServed waits until the new holder answers and the metadata shows the move, at most as long as the options allow. If
+// the new holder has no baseline yet, it stores the holder's answers as the baseline.
 func (p *Probe) waitServed(ctx context.Context, to int, metadata *atomic.Pointer[time.Time]) error {
-	deadline := time.Now().Add(p.o.Patience)
+	deadline := time.Now().Add(p.options.Patience)
 	for {
-		sample := p.service.sample(ctx)
+		sample := p.service.takeSample(ctx)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		served, late := false, time.Now().After(deadline)
+		served := false
+		late := time.Now().After(deadline)
 		if p.baseline[to] != nil {
-			d := p.difference()
-			served = d == nil || !slices.ContainsFunc(sample, func(r response) bool { return d.droplet(r) != to })
+			d := p.compareBaselines()
+			served = d == nil || !slices.ContainsFunc(sample, func(r response) bool { return d.identifyMachine(r) != to })
 		} else {
-			// A droplet without an HTTP answer may only be late, unless that lasts.
-			served = !slices.ContainsFunc(sample, response.failed) &&
+			// A machine without an HTTP answer may only be slow, so its failures become the baseline only after the
+			// deadline.
+			served = !slices.ContainsFunc(sample, response.hasFailed) &&
 				findDifference(p.report.Home, p.baseline[p.report.Home], to, sample) != nil
 			if served || late {
 				p.baseline[to] = sample
@@ -170,14 +179,15 @@ func (p *Probe) waitServed(ctx context.Context, to int, metadata *atomic.Pointer
 	}
 }
 
-// difference returns how the answers of the two droplets differ; nil if they do not, or if that is not known yet.
-func (p *Probe) difference() *difference {
-	a, b := p.o.Between[0], p.o.Between[1]
+// compareBaselines returns how the answers of the two machines differ. It returns nil if they do not differ, or if that is
+// not known yet.
+func (p *Probe) compareBaselines() *difference {
+	a, b := p.options.Between[0], p.options.Between[1]
 	return findDifference(a, p.baseline[a], b, p.baseline[b])
 }
 
-// since returns the time from the beginning of the POST to t; nil if t is zero.
-func (m *Move) since(t time.Time) *MS {
+// elapsedUntil returns the time from the beginning of the POST to t, or nil if t is zero.
+func (m *Move) elapsedUntil(t time.Time) *MS {
 	if t.IsZero() {
 		return nil
 	}
@@ -186,43 +196,58 @@ func (m *Move) since(t time.Time) *MS {
 }
 
 // addView records the state of the address.
-func (m *Move) addView(h holding) {
-	m.last = h.String()
-	at := m.since(h.at)
-	name := cmp.Or(map[int]string{0: "null", m.from: "old", m.To: "new"}[h.holder], strconv.Itoa(h.holder))
+func (m *Move) addView(h addressState) {
+	m.lastState = h.String()
+	at := m.elapsedUntil(h.receivedAt)
+	name := m.describeHolder(h.holder)
 	if n := len(m.Views) - 1; n >= 0 && m.Views[n].Droplet == name && m.Views[n].Locked == h.locked {
 		m.Views[n].Last = *at
 	} else {
 		m.Views = append(m.Views, View{name, h.locked, *at, *at})
 	}
 	if h.holder != m.To || h.locked {
-		m.Holder = nil // an earlier answer showed the new holder too soon
+		m.Holder = nil // If an earlier answer showed the new holder, it did so too soon.
 	} else if m.Holder == nil {
 		m.Holder = at
 	}
+}
+
+// describeHolder returns the name of a machine in a View.
+func (m *Move) describeHolder(machine int) string {
+	switch machine {
+	case m.To:
+		return "new"
+	case m.from:
+		return "old"
+	case 0:
+		return "null"
+	}
+	return strconv.Itoa(machine)
 }
 
 // setAction records the status of the action.
 func (m *Move) setAction(answer Answer, status string) {
 	switch {
 	case answer.Status == http.StatusNotFound, answer.Status == http.StatusForbidden:
-		// This may pass, or last (terraform-provider-digitalocean #1557), or the token lacks a scope.
-		m.State = unknown
+		// The error may be temporary or permanent (terraform-provider-digitalocean #1557), or the token may lack a scope.
+		m.State = actionUnknown
 	case status != "":
 		m.State = status
-		if ended(status) && m.Completed == nil {
-			m.Completed = m.since(time.Now())
+		if hasActionEnded(status) && m.Completed == nil {
+			m.Completed = m.elapsedUntil(time.Now())
 		}
 	case answer.Status >= http.StatusInternalServerError:
-		if m.unread++; m.unread >= 2 { // seen for IPv6 long after the address had arrived
-			m.State = unknown
+		// For IPv6, the API has been seen to answer 5xx long after the address had arrived.
+		m.actionReadErrors++
+		if m.actionReadErrors >= 2 {
+			m.State = actionUnknown
 		}
 	}
 }
 
-// over reports whether the address has arrived and the action, if it can be seen, has ended.
-func (m *Move) over() bool {
-	return m.Holder != nil && (m.action == 0 || m.State == unknown || m.Completed != nil)
+// isFinished reports whether the address has arrived and the action, if it can be seen, has ended.
+func (m *Move) isFinished() bool {
+	return m.Holder != nil && (m.actionID == 0 || m.State == actionUnknown || m.Completed != nil)
 }
 
 // addResponses records how the service answered during the move. d may be nil.
@@ -230,11 +255,12 @@ func (m *Move) addResponses(responses []response, d *difference) {
 	m.Asked = len(responses)
 	var lastOld, firstNew time.Time // when these answers ended
 	for _, r := range responses {
-		if r.failed() { // also from the time between the two droplets
+		if r.hasFailed() {
+			// Failures also occur while neither machine has the address.
 			m.Failed++
 			continue
 		}
-		switch d.droplet(r) {
+		switch d.identifyMachine(r) {
 		case m.from:
 			if r.ended.After(lastOld) && r.ended.After(m.begun) {
 				lastOld = r.ended
@@ -245,7 +271,7 @@ func (m *Move) addResponses(responses []response, d *difference) {
 			}
 		}
 	}
-	m.LastOld, m.FirstNew = m.since(lastOld), m.since(firstNew)
+	m.LastOld, m.FirstNew = m.elapsedUntil(lastOld), m.elapsedUntil(firstNew)
 	if m.LastOld != nil && m.FirstNew != nil {
 		gap := max(*m.FirstNew-*m.LastOld, 0)
 		m.Unserved = &gap

@@ -13,11 +13,12 @@ import (
 )
 
 const (
-	restoreWait = 3 * time.Minute // the longest time for moving the address back
-	// lateWait is how long the cloud may still carry out a POST to which the client got no answer.
-	lateWait = 10 * time.Second
-	// outdatedWait is how long after an assign the cloud may still show an earlier holder.
-	outdatedWait = 30 * time.Second
+	// restoreTimeout is the longest time for moving the address back.
+	restoreTimeout = 3 * time.Minute
+	// lateAssignWindow is how long the cloud may still carry out a POST to which the client got no answer.
+	lateAssignWindow = 10 * time.Second
+	// staleHolderWindow is how long after an assign the cloud may still show an earlier holder.
+	staleHolderWindow = 30 * time.Second
 )
 
 // Options say what to measure. IP, Between, Token and APIURL are required.
@@ -25,31 +26,32 @@ type Options struct {
 	Cloud       string // DigitalOcean or Hetzner
 	IP          netip.Addr
 	Between     [2]int // the IDs of two droplets or servers, both of which serve
-	Rounds      int    // there and back; at least 1
-	URL         string // of the service behind the address
+	Rounds      int    // how often the address moves there and back; at least 1
+	URL         string // the URL of the service behind the address
 	APIURL      string
 	MetadataURL string
 	Token       string
 	UserAgent   string
-	Poll        time.Duration // between two reads of the API: address and action in turn
-	Patience    time.Duration // how long to wait for the effects of a move
-	Version     string
-	Progress    func(format string, args ...any)
+	// the interval between two reads of the API, which read the address and the action in turn
+	Poll     time.Duration
+	Patience time.Duration // how long to wait for the effects of a move
+	Version  string
+	Progress func(format string, args ...any)
 	// Locate returns the machine on which the probe runs; an error if that is not in the cloud.
 	Locate func(context.Context) (Machine, error)
 }
 
 // Probe is one run. Not safe for concurrent use.
 type Probe struct {
-	o        Options
+	options  Options
 	api      *api
 	service  *service
-	metadata *metadata
+	metadata *metadataClient
 	report   *Report
 
 	baseline map[int][]response // the service's answers while the address did not move, by droplet
 
-	restoreWait, lateWait, silentAfter time.Duration
+	restoreTimeout, lateAssignWindow, silenceTimeout time.Duration
 }
 
 // New returns a Probe that has sent nothing yet. An error is about one of the options.
@@ -58,89 +60,97 @@ func New(o Options) (*Probe, error) {
 	if err != nil {
 		return nil, err
 	}
-	var metadata *metadata // Hetzner's does not show floating IPs
+	var metadata *metadataClient // It stays nil at Hetzner, whose metadata does not show floating IPs.
 	if o.Cloud != Hetzner {
-		if metadata, err = newMetadata(o.MetadataURL, o.IP); err != nil {
+		metadata, err = newMetadataClient(o.MetadataURL, o.IP)
+		if err != nil {
 			return nil, err
 		}
 	}
 	return &Probe{
-		o: o, api: api, service: newService(o.URL), metadata: metadata, baseline: map[int][]response{},
-		restoreWait: restoreWait, lateWait: lateWait, silentAfter: silentAfter,
-		report: &Report{Cloud: cmp.Or(o.Cloud, DigitalOcean), machine: api.machine, Version: o.Version, IP: o.IP, Between: o.Between, Rounds: o.Rounds, Poll: o.Poll.String(), URL: o.URL},
+		options: o, api: api, service: newService(o.URL), metadata: metadata, baseline: map[int][]response{},
+		restoreTimeout: restoreTimeout, lateAssignWindow: lateAssignWindow, silenceTimeout: silenceTimeout,
+		report: &Report{
+			Cloud: cmp.Or(o.Cloud, DigitalOcean), machineNoun: api.machineNoun, Version: o.Version,
+			IP: o.IP, Between: o.Between, Rounds: o.Rounds, Poll: o.Poll.String(), URL: o.URL,
+		},
 	}, nil
 }
 
 // Close closes idle connections.
 func (p *Probe) Close() { p.api.client.CloseIdleConnections() }
 
-// Check returns the machine that holds the address, and changes nothing. It fails unless that is one of the two and the
-// address is not moving.
+// Check returns the machine that holds the address, and moves nothing. It fails unless the holder is one of the two machines
+// and the address is not moving.
 func (p *Probe) Check(ctx context.Context) (holder int, err error) {
-	h := p.api.get(ctx)
+	h := p.api.fetchAddressState(ctx)
 	switch {
-	case !h.ok():
-		return 0, fmt.Errorf("look up %s: %s", p.o.IP, h.Answer)
+	case !h.isSuccess():
+		return 0, fmt.Errorf("look up %s: %s", p.options.IP, h.Answer)
 	case h.locked:
-		return 0, fmt.Errorf("%s is locked: an action is in progress", p.o.IP)
-	case !slices.Contains(p.o.Between[:], h.holder):
-		return 0, fmt.Errorf("%s is held by %s; want one of the two", p.o.IP, h.name())
+		return 0, fmt.Errorf("%s is locked: an action is in progress", p.options.IP)
+	case !slices.Contains(p.options.Between[:], h.holder):
+		return 0, fmt.Errorf("%s is held by %s; want one of the two", p.options.IP, h.describeHolder())
 	}
 	p.report.Home = h.holder
 	if p.metadata == nil {
 		return h.holder, nil
 	}
-	if droplet, _, err := p.metadata.get(ctx); err == nil && slices.Contains(p.o.Between[:], droplet) {
+	if droplet, _, err := p.metadata.fetchSelf(ctx); err == nil && slices.Contains(p.options.Between[:], droplet) {
 		p.report.Here = droplet
 	}
 	return h.holder, nil
 }
 
-// named returns a machine in the cloud's words.
-func (p *Probe) named(machine int) string { return fmt.Sprintf("%s %d", p.api.machine, machine) }
+// describeMachine returns a machine in the cloud's words, such as "droplet 42".
+func (p *Probe) describeMachine(machine int) string {
+	return fmt.Sprintf("%s %d", p.api.machineNoun, machine)
+}
 
-func (p *Probe) other(machine int) int {
-	if machine == p.o.Between[0] {
-		return p.o.Between[1]
+func (p *Probe) otherMachine(machine int) int {
+	if machine == p.options.Between[0] {
+		return p.options.Between[1]
 	}
-	return p.o.Between[0]
+	return p.options.Between[0]
 }
 
 // Run measures, and moves the address back to where Check found it, even if ctx ends. The report holds what was
 // measured, also when there is an error. Call Check first.
 func (p *Probe) Run(ctx context.Context) (*Report, error) {
 	p.report.Begun = time.Now().UTC()
-	err := p.measure(ctx)
-	restoreErr := p.restore(ctx)
+	err := p.measureRounds(ctx)
+	restoreErr := p.restoreAddress(ctx)
 	p.report.Restored = restoreErr == nil
 	p.report.Limits = p.api.limits
-	if d := p.difference(); d != nil {
+	if d := p.compareBaselines(); d != nil {
 		p.report.Difference = oneline.Of(d.trait)
 	}
-	p.report.summarise()
+	p.report.summariseTimes()
 	switch {
 	case restoreErr == nil:
 		return p.report, err
-	case err == nil || ctx.Err() != nil: // the interrupt itself matters less
+	case err == nil || ctx.Err() != nil:
+		// After an interrupt, it matters more that the address is not back.
 		return p.report, restoreErr
 	}
 	return p.report, fmt.Errorf("%w; and %w", err, restoreErr)
 }
 
-func (p *Probe) measure(ctx context.Context) error {
+// measureRounds samples the service, and then moves the address there and back in each round.
+func (p *Probe) measureRounds(ctx context.Context) error {
 	home := p.report.Home
-	p.baseline[home] = p.service.sample(ctx)
+	p.baseline[home] = p.service.takeSample(ctx)
 	if err := p.assignToHolder(ctx); err != nil {
 		return err
 	}
-	ways := p.prepareWays(ctx)
-	for round := range p.o.Rounds {
-		for _, to := range []int{p.other(home), home} {
-			p.o.Progress("round %d of %d: moving %s to %s", round+1, p.o.Rounds, p.o.IP, p.named(to))
-			if err := p.move(ctx, to); err != nil {
-				return fmt.Errorf("round %d, to %s: %w", round+1, p.named(to), err)
+	ways := p.newReachabilityProber(ctx)
+	for round := range p.options.Rounds {
+		for _, to := range []int{p.otherMachine(home), home} {
+			p.options.Progress("round %d of %d: moving %s to %s", round+1, p.options.Rounds, p.options.IP, p.describeMachine(to))
+			if err := p.measureMove(ctx, to); err != nil {
+				return fmt.Errorf("round %d, to %s: %w", round+1, p.describeMachine(to), err)
 			}
-			ways.measure(ctx, to, &p.report.Ways)
+			ways.probeAfterMove(ctx, to, &p.report.Ways)
 		}
 	}
 	return nil
@@ -148,61 +158,65 @@ func (p *Probe) measure(ctx context.Context) error {
 
 // assignToHolder records how the API answers an assign to the machine that already holds the address.
 func (p *Probe) assignToHolder(ctx context.Context) error {
-	p.o.Progress("assigning the address to the %s that already has it", p.api.machine)
-	a, err := p.api.assign(ctx, p.report.Home)
+	p.options.Progress("assigning the address to the %s that already has it", p.api.machineNoun)
+	a, err := p.api.assignAddress(ctx, p.report.Home)
 	if err != nil {
 		return err
 	}
 	p.report.SameHolder = &a.Answer
-	if !a.ok() {
+	if !a.isSuccess() {
 		return nil
 	}
-	return p.follow(ctx, &Move{To: p.report.Home, from: p.other(p.report.Home)}, a)
+	return p.followMove(ctx, &Move{To: p.report.Home, from: p.otherMachine(p.report.Home)}, a)
 }
 
-// pause waits between two reads of the address while nothing is measured.
-func (p *Probe) pause(ctx context.Context) error {
-	return clock.Sleep(ctx, max(p.o.Poll, 500*time.Millisecond))
+// waitBetweenReads waits between two reads of the address while nothing is measured.
+func (p *Probe) waitBetweenReads(ctx context.Context) error {
+	return clock.Sleep(ctx, max(p.options.Poll, 500*time.Millisecond))
 }
 
-// restore moves the address back to where it was, even if ctx has ended.
-func (p *Probe) restore(ctx context.Context) error {
+// restoreAddress moves the address back to where it was, even if ctx has ended.
+func (p *Probe) restoreAddress(ctx context.Context) error {
 	home := p.report.Home
 	if ctx.Err() != nil {
-		p.o.Progress("interrupted: making sure that %s is at %s, where it was; a second interrupt leaves it where it is", p.o.IP, p.named(home))
+		p.options.Progress("interrupted: making sure that %s is at %s, where it was; a second interrupt leaves it where it is", p.options.IP, p.describeMachine(home))
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.restoreWait)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.restoreTimeout)
 	defer cancel()
 	for {
-		h := p.api.get(ctx)
-		recent := time.Since(p.api.posted) < outdatedWait
+		h := p.api.fetchAddressState(ctx)
+		recent := time.Since(p.api.lastPostAt) < staleHolderWindow
 		switch {
-		case !h.ok() || h.locked || time.Since(p.api.unanswered) <= p.lateWait:
+		case !h.isSuccess() || h.locked || time.Since(p.api.lastUnansweredAt) <= p.lateAssignWindow:
+			// The holder is unknown or may still change, so the address is read again.
 		case h.holder == home && (!recent || p.api.target == home || p.api.target == 0):
-			p.o.Progress("%s is at %s, where it was", p.o.IP, p.named(home))
+			p.options.Progress("%s is at %s, where it was", p.options.IP, p.describeMachine(home))
 			return nil
-		default: // or it has just left, and the cloud does not show that yet
+		default:
+			// The address is elsewhere, or it has just left and the cloud does not show that yet.
 			p.moveBack(ctx, h)
 		}
-		if p.pause(ctx) != nil {
+		if p.waitBetweenReads(ctx) != nil {
 			return fmt.Errorf("%s IS NOT BACK at %s within %v (last seen: %s); move it: %s",
-				p.o.IP, p.named(home), p.restoreWait, h, p.api.byHand(home))
+				p.options.IP, p.describeMachine(home), p.restoreTimeout, h, p.api.manualCommand(home))
 		}
 	}
 }
 
-// moveBack asks for the address, of which h was last seen, and waits until it has arrived.
-func (p *Probe) moveBack(ctx context.Context, h holding) {
+// moveBack assigns the address to the machine where it was, and waits until it has arrived. h is the last state that was
+// read.
+func (p *Probe) moveBack(ctx context.Context, h addressState) {
 	home := p.report.Home
-	p.o.Progress("moving %s back to %s; last seen at %s", p.o.IP, p.named(home), h.name())
-	a, err := p.api.assign(ctx, home)
+	p.options.Progress("moving %s back to %s; last seen at %s", p.options.IP, p.describeMachine(home), h.describeHolder())
+	a, err := p.api.assignAddress(ctx, home)
 	switch {
 	case err != nil:
-	case a.ok():
-		_ = p.follow(ctx, &Move{To: home, from: p.other(home)}, a) // the caller checks again
+	// ctx has ended, which the caller notices.
+	case a.isSuccess():
+		_ = p.followMove(ctx, &Move{To: home, from: p.otherMachine(home)}, a) // The caller reads the address again.
 	case h.holder == home:
-		p.api.target = 0 // it has not left
+		p.api.target = 0 // The address has not left.
 	default:
-		p.o.Progress("not accepted: %s", a.Answer)
+		p.options.Progress("not accepted: %s", a.Answer)
 	}
 }

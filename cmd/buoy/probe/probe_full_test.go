@@ -56,7 +56,7 @@ func TestTimesMatchTheJournal(t *testing.T) {
 		within("holder", m.Holder, truth[i])
 		within("metadata", m.Metadata, truth[i]+metadataLag)
 		within("first new", m.FirstNew, truth[i]+dataLag)
-		within("last old", m.LastOld, max(truth[i]-servicePeriod-late/2, 0))
+		within("last old", m.LastOld, max(truth[i]-serviceInterval-late/2, 0))
 		if m.Unserved == nil || *m.Unserved < MS(dataLag.Milliseconds())/2 || *m.Accepted > *m.Completed {
 			t.Errorf("move %d: %+v", i, m)
 		}
@@ -80,7 +80,7 @@ func TestTimesMatchTheJournal(t *testing.T) {
 		t.Errorf("limits %+v", r.Limits)
 	}
 	for i, w := range c.Writes(time.Time{}) {
-		if before := c.Writes(time.Time{}); i > 0 && w.Arrived.Sub(before[i-1].Arrived) < postGap {
+		if before := c.Writes(time.Time{}); i > 0 && w.Arrived.Sub(before[i-1].Arrived) < minPostInterval {
 			t.Errorf("POST %d came %v after the one before", i, w.Arrived.Sub(before[i-1].Arrived))
 		}
 	}
@@ -122,7 +122,7 @@ func TestOtherBehaviour(t *testing.T) {
 				cloud.Inject(*c.fault)
 			}
 			p := cloud.probe(t, func(o *Options) { o.Patience = time.Second })
-			p.api.gap = 0
+			p.api.postInterval = 0
 			if _, err := p.Check(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -149,9 +149,9 @@ func TestIPv6(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := cloud.probe(t, func(o *Options) { o.IP = ip6 })
-	p.api.gap = 0
+	p.api.postInterval = 0
 	cloud.await(t, func() bool { // the metadata's lag
-		_, holds, err := p.metadata.get(t.Context())
+		_, holds, err := p.metadata.fetchSelf(t.Context())
 		return holds && err == nil
 	})
 	if _, err := p.Check(t.Context()); err != nil {
@@ -216,8 +216,8 @@ func TestAddressIsMovedBack(t *testing.T) {
 			if _, err := p.Check(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			p.api.gap = 100 * time.Millisecond
-			p.api.client.Timeout, p.lateWait = time.Second, 3*time.Second
+			p.api.postInterval = 100 * time.Millisecond
+			p.api.client.Timeout, p.lateAssignWindow = time.Second, 3*time.Second
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
 			var disturbed sync.WaitGroup
@@ -227,7 +227,7 @@ func TestAddressIsMovedBack(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), c.wrong) || !r.Restored {
 				t.Errorf("Run: %v, restored %v; want an error with %q", err, r.Restored, c.wrong)
 			}
-			cloud.await(t, func() bool { return cloud.quiet() && !p.api.get(t.Context()).locked })
+			cloud.await(t, func() bool { return cloud.quiet() && !p.api.fetchAddressState(t.Context()).locked })
 			if h := cloud.Holder(ip); h != 101 {
 				t.Errorf("the address is left at %d", h)
 			}
@@ -243,7 +243,7 @@ func TestErrorIfNotMovedBack(t *testing.T) {
 	if _, err := p.Check(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	p.restoreWait = 2 * time.Second
+	p.restoreTimeout = 2 * time.Second
 	go func() {
 		c.await(t, func() bool { return c.Holder(ip) == 102 })
 		c.RevokeToken("probe")

@@ -133,8 +133,8 @@ func (c *cloud) truth() (moves []time.Duration) {
 
 // TestReportOnATerminal: entry gets all text that may be longer than a line.
 func TestReportOnATerminal(t *testing.T) {
-	r := &Report{IP: ip, machine: "droplet", Moves: make([]Move, 10)}
-	r.summarise()
+	r := &Report{IP: ip, machineNoun: "droplet", Moves: make([]Move, 10)}
+	r.summariseTimes()
 	var table strings.Builder
 	must(t, r.Print(&table, func(io.Writer, string, string) {}))
 	for line := range strings.Lines(table.String()) {
@@ -184,7 +184,7 @@ func TestCheckRefuses(t *testing.T) {
 			t.Errorf("%s: %v; want %q", name, err, o.text)
 		}
 	}
-	if _, err := c.probe(t).api.assign(t.Context(), 102); err != nil {
+	if _, err := c.probe(t).api.assignAddress(t.Context(), 102); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.probe(t).Check(t.Context()); err == nil || !strings.Contains(err.Error(), "locked") {

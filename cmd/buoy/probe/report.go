@@ -19,36 +19,36 @@ type Report struct {
 	IP         netip.Addr `json:"ip"`
 	Between    [2]int     `json:"between"`
 	Home       int        `json:"home"` // the machine where the address was, and is again if Restored
-	Here       int        `json:"here"` // the one of the two that the probe ran on; 0: neither
+	Here       int        `json:"here"` // the machine on which the probe ran; 0 if it is neither of the two
 	URL        string     `json:"url"`
-	Difference string     `json:"told_by"` // the trait that tells the two machines apart; "": none
+	Difference string     `json:"told_by"` // the trait that tells the two machines apart, or ""
 	Rounds     int        `json:"rounds"`
-	Poll       string     `json:"poll"` // between two reads of the API
+	Poll       string     `json:"poll"` // the interval between two reads of the API
 	Moves      []Move     `json:"moves"`
 	Summary    []Figure   `json:"summary"`
 	Restored   bool       `json:"restored"`
 
-	// SameHolder is the answer to an assign to the droplet that held the address, Second to one while the first move
-	// was under way; null: not asked.
+	// SameHolder is the answer to an assign to the machine that held the address. Second is the answer to an assign while
+	// the first move was under way. Each is nil if the request was not sent.
 	SameHolder *Answer `json:"same_holder"`
 	Second     *Answer `json:"second_while_moving"`
 	Limits     Limits  `json:"rate_limit"`
 	Ways       Ways    `json:"outside"`
 
-	machine string // the cloud's word for it
+	machineNoun string // the cloud's word for a machine: droplet or server
 }
 
-// Limits are the request limits in the headers of the last answer; -1: no such header.
+// Limits are the rate limits in the headers of the last answer. A value is -1 if its header was missing.
 type Limits struct {
-	Requests   int    `json:"requests"` // that the probe made
+	Requests   int    `json:"requests"` // how many requests the probe made
 	Limit      int    `json:"limit"`
 	Remaining  int    `json:"remaining"`
 	ResetIn    string `json:"reset_in,omitempty"`
-	Refused    int    `json:"refused"` // with 429
+	Refused    int    `json:"refused"` // how many requests were refused with status 429
 	RetryAfter string `json:"retry_after,omitempty"`
 }
 
-// Move is one move. What was not seen is null.
+// Move has the measurements of one move. A time is nil if its event was not seen.
 type Move struct {
 	To        int    `json:"to"`
 	Accept    Answer `json:"accept"`
@@ -61,16 +61,16 @@ type Move struct {
 	FirstNew  *MS    `json:"first_new_ms"`
 	Unserved  *MS    `json:"unserved_ms"`
 	Views     []View `json:"views"`
-	Failed    int    `json:"failed_requests"` // of those that the probe made through the address
+	Failed    int    `json:"failed_requests"` // how many of the requests through the address have failed
 	Asked     int    `json:"requests"`
-	// Held is how many connections that were open before the move have each of the fates.
+	// Held counts the connections that were open before the move, by their name in connectionOutcomes.
 	Held map[string]int `json:"open_connections"`
 
-	from   int       // the other droplet
-	begun  time.Time // when the POST began
-	action int       // its ID; 0 if there is none
-	unread int       // how often the API failed to say how it is
-	last   string    // the state of the address in words
+	from             int       // the other droplet
+	begun            time.Time // when the POST began
+	actionID         int       // 0 if the API has returned no action
+	actionReadErrors int       // how often a read of the action got status 5xx
+	lastState        string    // the state of the address in words
 }
 
 // MS is a time in milliseconds.
@@ -93,8 +93,8 @@ type Figure struct {
 	Max  MS     `json:"max_ms"`
 }
 
-// times are the rows of the report's table.
-var times = []struct {
+// timeRows are the rows of the report's table.
+var timeRows = []struct {
 	name, what string
 	of         func(Move) *MS
 }{
@@ -106,9 +106,9 @@ var times = []struct {
 	{"unserved", "last old answer to first new one", func(m Move) *MS { return m.Unserved }},
 }
 
-// summarise computes the distribution of each time.
-func (r *Report) summarise() {
-	for _, t := range times {
+// summariseTimes computes the distribution of each time.
+func (r *Report) summariseTimes() {
+	for _, t := range timeRows {
 		var all []MS
 		for _, m := range r.Moves {
 			if v := t.of(m); v != nil {
@@ -116,7 +116,8 @@ func (r *Report) summarise() {
 			}
 		}
 		f := Figure{Name: t.name, N: len(all)}
-		if slices.Sort(all); len(all) > 0 {
+		slices.Sort(all)
+		if len(all) > 0 {
 			f.Min, f.P50, f.Max = all[0], all[(len(all)-1)/2], all[len(all)-1]
 		}
 		r.Summary = append(r.Summary, f)
@@ -125,7 +126,7 @@ func (r *Report) summarise() {
 
 // Print writes the report as text. entry writes text beside its label, and breaks it where a terminal's lines end.
 func (r *Report) Print(w io.Writer, entry func(w io.Writer, label, text string)) error {
-	entry(w, "", fmt.Sprintf("%s between %ss %d and %d, %s, buoy %s", r.IP, r.machine, r.Between[0], r.Between[1], r.Begun.Format(time.RFC3339), r.Version))
+	entry(w, "", fmt.Sprintf("%s between %ss %d and %d, %s, buoy %s", r.IP, r.machineNoun, r.Between[0], r.Between[1], r.Begun.Format(time.RFC3339), r.Version))
 	moves := fmt.Sprintf("%d moves", len(r.Moves))
 	if len(r.Moves) == 1 {
 		moves = "1 move"
@@ -134,26 +135,26 @@ func (r *Report) Print(w io.Writer, entry func(w io.Writer, label, text string))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "SINCE THE POST\tMIN\tP50\tMAX\tMOVES\t")
 	for i, f := range r.Summary {
-		fmt.Fprintf(table, "%s\t%s\t%d of %d\t\n", times[i].what, f.spread(), f.N, len(r.Moves))
+		fmt.Fprintf(table, "%s\t%s\t%d of %d\t\n", timeRows[i].what, f.formatColumns(), f.N, len(r.Moves))
 	}
 	if err := table.Flush(); err != nil {
 		return fmt.Errorf("print: %w", err)
 	}
 	fmt.Fprintln(w)
-	for _, f := range r.findings() {
+	for _, f := range r.listFindings() {
 		entry(w, fmt.Sprintf("%-31s", f[0]), f[1])
 	}
 	return nil
 }
 
-func (f Figure) spread() string {
+func (f Figure) formatColumns() string {
 	if f.N == 0 {
 		return "not measured\t\t"
 	}
 	return fmt.Sprintf("%s\t%s\t%s", f.Min, f.P50, f.Max)
 }
 
-// String returns times below a second in ms, others in s.
+// String returns the time in ms if it is below a second, and otherwise in s.
 func (t MS) String() string {
 	if t < 1000 {
 		return fmt.Sprintf("%.0f ms", float64(t))
@@ -161,8 +162,8 @@ func (t MS) String() string {
 	return fmt.Sprintf("%.2f s", float64(t)/1000)
 }
 
-// findings returns the rest of the report: labels and their texts.
-func (r *Report) findings() [][2]string {
+// listFindings returns the part of the report below the table, as pairs of a label and a text.
+func (r *Report) listFindings() [][2]string {
 	answer := func(a *Answer) string {
 		if a == nil {
 			return "not measured"
@@ -174,23 +175,23 @@ func (r *Report) findings() [][2]string {
 		back = "THE ADDRESS IS NOT BACK at %s %d"
 	}
 	return [][2]string{
-		{"while it moves, GET shows", r.viewsText()},
-		{"the action ends as", r.statesText()},
+		{"while it moves, GET shows", r.describeViews()},
+		{"the action ends as", r.describeActionStates()},
 		{"an assign to the holder", answer(r.SameHolder)},
-		{"a second assign while it moves", answer(r.Second) + r.secondNote()},
-		{"through the address", r.serviceText()},
-		{"open connections", r.heldText()},
-		{"metadata", r.metadataText()},
+		{"a second assign while it moves", answer(r.Second) + r.describeSecondAssign()},
+		{"through the address", r.describeService()},
+		{"open connections", r.describeHeldConnections()},
+		{"metadata", r.describeMetadata()},
 		{"from a neighbour to it", r.Ways.ToNeighbour.String()},
 		{"from it to the API", r.Ways.ToAPI.String()},
 		{"requests to the API", fmt.Sprintf("%d; limit %d, remaining %d, oldest expires in %s; refused with 429: %d",
 			r.Limits.Requests, r.Limits.Limit, r.Limits.Remaining, cmp.Or(r.Limits.ResetIn, "?"), r.Limits.Refused)},
-		{fmt.Sprintf(back, r.machine, r.Home)},
+		{fmt.Sprintf(back, r.machineNoun, r.Home)},
 	}
 }
 
-// viewsText returns in how many moves each state of the address was seen, apart from the final one.
-func (r *Report) viewsText() string {
+// describeViews returns in how many moves each state of the address was seen, apart from the final state.
+func (r *Report) describeViews() string {
 	count := map[string]int{}
 	for _, m := range r.Moves {
 		states := map[string]bool{}
@@ -206,18 +207,18 @@ func (r *Report) viewsText() string {
 			count[state]++
 		}
 	}
-	return cmp.Or(r.counted(count), "nothing else: it was over before the first check")
+	return cmp.Or(r.formatMoveCounts(count), "nothing else: it was over before the first check")
 }
 
-func (r *Report) statesText() string {
+func (r *Report) describeActionStates() string {
 	count := map[string]int{}
 	for _, m := range r.Moves {
 		count[cmp.Or(m.State, "not seen")]++
 	}
-	return cmp.Or(r.counted(count), "not measured")
+	return cmp.Or(r.formatMoveCounts(count), "not measured")
 }
 
-func (r *Report) counted(count map[string]int) string {
+func (r *Report) formatMoveCounts(count map[string]int) string {
 	var parts []string
 	for name, n := range count {
 		parts = append(parts, fmt.Sprintf("%s (%d of %d moves)", name, n, len(r.Moves)))
@@ -226,35 +227,36 @@ func (r *Report) counted(count map[string]int) string {
 	return strings.Join(parts, "; ")
 }
 
-func (r *Report) secondNote() string {
+func (r *Report) describeSecondAssign() string {
 	switch {
 	case r.Second == nil:
 		return ": the first move was over within 2 s"
-	case r.Second.ok():
+	case r.Second.isSuccess():
 		return ": accepted"
 	}
 	return ": refused"
 }
 
-func (r *Report) serviceText() string {
+func (r *Report) describeService() string {
 	if r.Difference == "" {
-		return fmt.Sprintf("not measured: the answers of %s do not tell the two %ss apart", r.URL, r.machine)
+		return fmt.Sprintf("not measured: the answers of %s do not tell the two %ss apart", r.URL, r.machineNoun)
 	}
-	asked, failed, silent := 0, 0, 0
+	requests, failed, silent := 0, 0, 0
 	for _, m := range r.Moves {
-		asked, failed = asked+m.Asked, failed+m.Failed
+		requests += m.Asked
+		failed += m.Failed
 		if m.FirstNew == nil {
 			silent++
 		}
 	}
-	text := fmt.Sprintf("%d of %d requests to %s failed; the %ss are told apart by: %s", failed, asked, r.URL, r.machine, r.Difference)
+	text := fmt.Sprintf("%d of %d requests to %s failed; the %ss are told apart by: %s", failed, requests, r.URL, r.machineNoun, r.Difference)
 	if silent > 0 {
 		text += fmt.Sprintf("; THE NEW HOLDER HAS NOT ANSWERED after %d of %d moves", silent, len(r.Moves))
 	}
 	return text
 }
 
-func (r *Report) metadataText() string {
+func (r *Report) describeMetadata() string {
 	switch {
 	case r.Cloud == Hetzner:
 		return "not measured: Hetzner's does not show floating IPs"

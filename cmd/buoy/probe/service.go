@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	servicePeriod  = 50 * time.Millisecond
-	serviceTimeout = time.Second
-	serviceAtOnce  = 25 // requests that hang while the address moves
-	sampleSize     = 5
+	serviceInterval    = 50 * time.Millisecond
+	serviceTimeout     = time.Second
+	maxPendingRequests = 25 // Requests hang while the address moves.
+	sampleSize         = 5
 )
 
-// timeHeaders do not tell the droplets apart, though they may stay the same for a whole sample.
+// timeHeaders are ignored: they do not tell the machines apart, although they may stay the same for a whole sample.
 var timeHeaders = []string{"Date", "Age", "Expires"}
 
 // response is the outcome of one request to the service, on a connection of its own.
@@ -35,11 +35,11 @@ type response struct {
 	traits       map[string]string
 }
 
-// traitAnswer is the HTTP status, or in a word why there is none. Every response has it.
+// traitAnswer is the trait that every response has: the HTTP status, or a word that says why there is no status.
 const traitAnswer = "answer"
 
-// failed reports whether there was no HTTP answer.
-func (r response) failed() bool {
+// hasFailed reports whether there was no HTTP answer.
+func (r response) hasFailed() bool {
 	_, err := strconv.Atoi(r.traits[traitAnswer])
 	return err != nil
 }
@@ -55,8 +55,8 @@ func newService(url string) *service {
 	s := &service{url: url, dial: (&net.Dialer{Timeout: serviceTimeout}).DialContext}
 	s.client = &http.Client{
 		Timeout: serviceTimeout,
-		// No proxy, because the packets' own way is measured. The certificate need not fit: nothing secret is sent,
-		// and the URL may hold the bare address.
+		// The Transport uses no proxy, because the direct path is measured. The certificate is not verified: nothing secret
+		// is sent, and the URL may have the bare address.
 		Transport: &http.Transport{
 			DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -68,22 +68,24 @@ func newService(url string) *service {
 	return s
 }
 
-// get sends one request.
-func (s *service) get(ctx context.Context) response {
+// requestOnce sends one request, and returns its times and traits.
+func (s *service) requestOnce(ctx context.Context) response {
 	begun := time.Now()
-	traits, err := s.traits(ctx)
+	traits, err := s.fetchTraits(ctx)
 	if err != nil {
-		traits = map[string]string{traitAnswer: failure(err)}
+		traits = map[string]string{traitAnswer: describeFailure(err)}
 	}
 	return response{begun, time.Now(), traits}
 }
 
-func (s *service) traits(ctx context.Context) (map[string]string, error) {
+// fetchTraits sends one request, and returns what may tell its server from another: the status, a hash of the body, and the
+// headers.
+func (s *service) fetchTraits(ctx context.Context) (map[string]string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url, nil)
 	if err != nil {
 		return nil, err
 	}
-	status, header, content, err := send(s.client, req)
+	status, header, content, err := sendRequest(s.client, req)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +99,7 @@ func (s *service) traits(ctx context.Context) (map[string]string, error) {
 	return traits, nil
 }
 
-func failure(err error) string {
+func describeFailure(err error) string {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "refused"
@@ -107,43 +109,44 @@ func failure(err error) string {
 	return "cut off"
 }
 
-// sample sends a few requests, one after another.
-func (s *service) sample(ctx context.Context) []response {
+// takeSample sends a few requests, one after another.
+func (s *service) takeSample(ctx context.Context) []response {
 	var sample []response
 	for range sampleSize {
-		sample = append(sample, s.get(ctx))
-		if clock.Sleep(ctx, servicePeriod) != nil {
+		sample = append(sample, s.requestOnce(ctx))
+		if clock.Sleep(ctx, serviceInterval) != nil {
 			break
 		}
 	}
 	return sample
 }
 
-// watch sends requests at a fixed rate until ctx ends, even while earlier ones hang. The returned function waits for
-// them and returns the responses.
-func (s *service) watch(ctx context.Context) func() []response {
+// watchResponses sends requests at a fixed rate until ctx ends, even while earlier requests hang. The returned function
+// waits for the requests, and returns the responses.
+func (s *service) watchResponses(ctx context.Context) func() []response {
 	var (
 		mu        sync.Mutex
 		responses []response
 		running   sync.WaitGroup
 	)
-	slots := make(chan struct{}, serviceAtOnce)
+	slots := make(chan struct{}, maxPendingRequests)
 	get := func() {
 		defer func() { <-slots }()
-		r := s.get(ctx)
+		r := s.requestOnce(ctx)
 		if ctx.Err() != nil {
-			return // cancelled
+			return // A cancelled request says nothing about the service.
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		responses = append(responses, r)
 	}
 	running.Go(func() {
-		for clock.Sleep(ctx, servicePeriod) == nil {
+		for clock.Sleep(ctx, serviceInterval) == nil {
 			select {
 			case slots <- struct{}{}:
 				running.Go(get)
 			default:
+				// Too many requests hang, so this request is skipped.
 			}
 		}
 	})
@@ -169,25 +172,25 @@ func findDifference(a int, sampleA []response, b int, sampleB []response) *diffe
 	names := slices.AppendSeq(slices.Collect(maps.Keys(traitsA)), maps.Keys(traitsB))
 	slices.Sort(names) // answer, body, header …
 	for _, name := range names {
-		if traitsA[name] != traitsB[name] && constant(sampleA, name) && constant(sampleB, name) {
+		if traitsA[name] != traitsB[name] && isConstant(sampleA, name) && isConstant(sampleB, name) {
 			return &difference{name, map[int]string{a: traitsA[name], b: traitsB[name]}}
 		}
 	}
 	return nil
 }
 
-// constant reports whether a trait is the same in the whole sample, or missing in all of it.
-func constant(sample []response, trait string) bool {
+// isConstant reports whether a trait is the same in the whole sample, or missing in all of it.
+func isConstant(sample []response, trait string) bool {
 	return !slices.ContainsFunc(sample, func(r response) bool { return r.traits[trait] != sample[0].traits[trait] })
 }
 
-// droplet returns the droplet that a response came from; 0 if that is unknown. d may be nil.
-func (d *difference) droplet(r response) int {
+// identifyMachine returns the machine that a response came from, or 0 if that is unknown. d may be nil.
+func (d *difference) identifyMachine(r response) int {
 	if d == nil {
 		return 0
 	}
 	for droplet, value := range d.values {
-		if r.traits[d.trait] == value && (d.trait == traitAnswer || !r.failed()) {
+		if r.traits[d.trait] == value && (d.trait == traitAnswer || !r.hasFailed()) {
 			return droplet
 		}
 	}
