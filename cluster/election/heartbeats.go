@@ -2,46 +2,50 @@ package election
 
 import "time"
 
-// steadyFor is how long a link must have been without long pauses. Only then does silence mean anything.
-const steadyFor = 5 * time.Second
+// steadyPeriod is how long a connection must have been free of long gaps between heartbeats before its silence means
+// anything.
+const steadyPeriod = 5 * time.Second
 
-// heartbeats are the times of the heartbeats that came from one member, or that it answered.
-type heartbeats struct {
-	limit time.Duration
-	timer *time.Timer // fires when none has come for limit
-	term  uint64
-	last  time.Time
-	// longest and before are the longest pauses in the present period of steadyFor, which began at since, and in the
-	// one before it.
-	longest, before time.Duration
-	since           time.Time
+// heartbeatHistory records when heartbeats came from one member or, at the leader, when that member answered them.
+type heartbeatHistory struct {
+	silenceLimit time.Duration
+	timer        *time.Timer // fires when no heartbeat has come for silenceLimit
+	term         uint64
+	last         time.Time
+	// longestGap is the longest gap between two heartbeats in the current steadyPeriod, which began at periodStart.
+	// previousLongestGap is the longest gap in the period before.
+	longestGap, previousLongestGap time.Duration
+	periodStart                    time.Time
 }
 
-// contact is what a member's heartbeats say at one moment; zero if there were none.
+// contact is a snapshot of a member's heartbeatHistory. It is zero if there were no heartbeats.
 type contact struct {
 	id     string
 	term   uint64
 	last   time.Time
-	steady bool // there were no long pauses lately
+	steady bool // there were no long gaps between heartbeats lately
 }
 
-// note takes a heartbeat of term.
-func (h *heartbeats) note(term uint64, now time.Time) {
+// record notes a heartbeat of term, and restarts the timer.
+func (h *heartbeatHistory) record(term uint64, now time.Time) {
 	if term > h.term {
-		h.longest, h.before, h.since, h.last = 0, 0, now, now
+		h.longestGap, h.previousLongestGap = 0, 0
+		h.periodStart, h.last = now, now
 	}
-	h.longest = max(h.longest, now.Sub(h.last))
-	if now.Sub(h.since) > steadyFor {
-		h.longest, h.before, h.since = 0, h.longest, now
+	h.longestGap = max(h.longestGap, now.Sub(h.last))
+	if now.Sub(h.periodStart) > steadyPeriod {
+		h.previousLongestGap = h.longestGap
+		h.longestGap = 0
+		h.periodStart = now
 	}
 	h.term, h.last = term, now
-	h.timer.Reset(h.limit)
+	h.timer.Reset(h.silenceLimit)
 }
 
-// contact returns the present contact with the member id. h may be nil.
-func (h *heartbeats) contact(id string) contact {
+// currentContact returns the current state of the heartbeats of the member id. h may be nil.
+func (h *heartbeatHistory) currentContact(id string) contact {
 	if h == nil {
 		return contact{}
 	}
-	return contact{id, h.term, h.last, max(h.longest, h.before) < h.limit*3/4}
+	return contact{id, h.term, h.last, max(h.longestGap, h.previousLongestGap) < h.silenceLimit*3/4}
 }

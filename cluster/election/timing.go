@@ -5,12 +5,13 @@ import (
 	"time"
 )
 
-// Timing is raft's three timers. Lease <= Heartbeat <= Election always holds; they must be the same on every member.
+// Timing holds raft's three timers. Lease <= Heartbeat <= Election always holds, and the timers must be the same on every
+// member.
 type Timing struct {
 	Heartbeat, Election, Lease time.Duration
 }
 
-// String is the form in which members compare their timing.
+// String returns the form in which members compare their timing.
 func (t Timing) String() string {
 	return fmt.Sprintf("%v/%v/%v", t.Heartbeat, t.Election, t.Lease)
 }
@@ -33,9 +34,11 @@ func (t Timing) FirstAnswer() time.Duration {
 // Probe is how long a member has to answer a probe.
 func (t Timing) Probe() time.Duration { return max(500*time.Millisecond, t.FirstAnswer()) }
 
-// Check is how long one check of a silent member waits for its answer.
+// Check is how long one probe of a suspected member waits for the answer.
 func (t Timing) Check() time.Duration { return t.Lease / 3 }
 
-// stagger is how long each candidate waits for the one before it, whose request for a vote must arrive first. Two that
-// campaign at the same time split the votes.
-func (t Timing) stagger() time.Duration { return max(100*time.Millisecond, t.FirstAnswer()*2/3) }
+// campaignStagger is how long each candidate waits for the next better candidate, whose request for votes must arrive first.
+// Two candidates that stand at the same time split the votes.
+func (t Timing) campaignStagger() time.Duration {
+	return max(100*time.Millisecond, t.FirstAnswer()*2/3)
+}
