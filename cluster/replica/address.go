@@ -11,12 +11,12 @@ import (
 	"github.com/buoy-lb/buoy/cluster/peernet"
 )
 
-// reusedMark separates an address from an ID in raft's configuration. The ID is added for a member whose address is
-// there already, because an earlier member joined under it and has moved since.
-const reusedMark = "#"
+// idSeparator separates an address from an ID in raft's configuration. raft requires unique addresses, so the ID is appended
+// if another member joined under the same address and has moved since.
+const idSeparator = "#"
 
-// addressOverride is an address at which this node has reached a member before the log had it. It counts until the
-// log has another address than logged, or until it expires: the member may have moved back.
+// addressOverride is an address at which this node has reached a member before the log had that address. The override counts
+// until the address in the log differs from logged. It also expires, because the member may have moved back.
 type addressOverride struct {
 	address, logged string
 	expires         time.Time
@@ -49,12 +49,12 @@ func (r *Replica) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 // ConfigAddress returns the address for the member id in raft's configuration, which never changes: see DESIGN.md.
 func (r *Replica) ConfigAddress(id, address string) raft.ServerAddress {
 	unique := raft.ServerAddress(address)
-	for _, s := range r.configuration() {
+	for _, s := range r.configuredServers() {
 		if string(s.ID) == id {
 			return s.Address
 		}
 		if s.Address == raft.ServerAddress(address) {
-			unique = raft.ServerAddress(address + reusedMark + id)
+			unique = raft.ServerAddress(address + idSeparator + id)
 		}
 	}
 	return unique
@@ -72,24 +72,25 @@ func (r *Replica) currentAddress(s raft.Server) string {
 	return logged
 }
 
-// loggedAddress returns the address of s in the log, or the one under which it joined.
+// loggedAddress returns the address of s in the log, or else the address under which s joined.
 func (r *Replica) loggedAddress(s raft.Server) string {
 	id, atStart := string(s.ID), ""
 	if r.Raft.AppliedIndex() < r.StoredLog.Last {
 		atStart = r.StoredLog.State.Address(id)
 	}
-	joined, _, _ := strings.Cut(string(s.Address), reusedMark)
+	joined, _, _ := strings.Cut(string(s.Address), idSeparator)
 	return cmp.Or(atStart, r.FSM.Address(id), joined)
 }
 
-// Moved overrides the address of the member id, which has answered at the new one. The leader then writes it to the log,
-// with the rest of what it knows of the member. It returns the former address, and false if that is the same.
+// Moved overrides the address of the member id, which has answered at the new address. The leader later writes that address
+// to the log. Moved returns the former address, and whether the new address differs from it.
 func (r *Replica) Moved(id, address string) (was string, moved bool) {
-	for _, s := range r.configuration() {
+	for _, s := range r.configuredServers() {
 		if string(s.ID) != id {
 			continue
 		}
-		if was = r.currentAddress(s); was == address {
+		was = r.currentAddress(s)
+		if was == address {
 			return was, false
 		}
 		r.overridesMu.Lock()
