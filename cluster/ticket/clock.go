@@ -2,20 +2,20 @@ package ticket
 
 import "time"
 
-// clockSlack is how far the two clocks may drift apart before a ticket is void: more than scheduling noise, far less
+// maxClockDivergence is how far the two clocks may drift apart before a ticket is void: more than scheduling noise, far less
 // than a suspended machine.
-const clockSlack = 20 * time.Millisecond
+const maxClockDivergence = 20 * time.Millisecond
 
-// reading is the time by both clocks. The wall clock is never used.
-type reading struct {
+// clockReading is one moment by CLOCK_MONOTONIC and by CLOCK_BOOTTIME. The wall clock is never used.
+type clockReading struct {
 	mono time.Time
 	boot time.Duration
 }
 
-// since returns the time from r to now, by the clock that says longer, and whether the two agree. They disagree after
-// the machine was suspended.
-func (r reading) since(now reading) (elapsed time.Duration, agree bool) {
+// elapsedUntil returns the time from r to now, by the clock that has advanced more, and whether the two clocks agree. They
+// disagree after the machine was suspended.
+func (r clockReading) elapsedUntil(now clockReading) (elapsed time.Duration, agree bool) {
 	mono, boot := now.mono.Sub(r.mono), now.boot-r.boot
 	diff := boot - mono
-	return max(mono, boot), diff < clockSlack && diff > -clockSlack
+	return max(mono, boot), diff < maxClockDivergence && diff > -maxClockDivergence
 }

@@ -17,34 +17,38 @@ type StoreTimes struct {
 	stored, applied atomic.Uint64
 
 	mu sync.Mutex
-	// ticket is when the newest ticket of another process was stored: process start for one found on disk, the time of
-	// installation for one in a snapshot. It never goes back, even if the entry is truncated.
-	ticket time.Time
-	life   time.Duration // the longest of the foreign tickets stored since process start
-	silent time.Time     // when the newest order with a silent former holder was stored
+	// foreignStoredAt is when the newest ticket of another process was stored. For a ticket found on disk that is the start
+	// of the process, and for a ticket in a snapshot the time of installation. It never goes back, even if the entry is
+	// truncated.
+	foreignStoredAt     time.Time
+	foreignLifetime     time.Duration // the longest lifetime of the foreign tickets stored since the process started
+	silentOrderStoredAt time.Time     // when the newest order with a silent former holder was stored
 }
 
-// NewStoreTimes returns the StoreTimes of the process boot, which starts now.
-func NewStoreTimes(boot string) *StoreTimes { return &StoreTimes{boot: boot, ticket: time.Now()} }
+// NewStoreTimes returns the StoreTimes of a process that starts now. boot identifies the process.
+func NewStoreTimes(boot string) *StoreTimes {
+	return &StoreTimes{boot: boot, foreignStoredAt: time.Now()}
+}
 
-// Log returns l with a StoreTimes that notes what it stores. It must be the outermost LogStore.
+// Log wraps l, so that s learns when entries are stored. The result must be the outermost LogStore.
 func (s *StoreTimes) Log(l raft.LogStore) raft.LogStore { return &logStore{l, s} }
 
-func (s *StoreTimes) note(c fsm.Command, now time.Time) {
+// noteCommand records that c was stored at now, if its age matters.
+func (s *StoreTimes) noteCommand(c fsm.Command, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c.Ticket != nil && c.Ticket.Boot != s.boot {
-		s.ticket, s.life = now, max(s.life, c.Ticket.Life)
+		s.foreignStoredAt, s.foreignLifetime = now, max(s.foreignLifetime, c.Ticket.Life)
 	}
 	if c.Ticket != nil && c.Ticket.Order != nil && c.Ticket.Order.Silent {
-		s.silent = now
+		s.silentOrderStoredAt = now
 	}
 }
 
 // Restored notes that a snapshot has replaced the log.
 func (s *StoreTimes) Restored() {
 	s.mu.Lock()
-	s.ticket = time.Now()
+	s.foreignStoredAt = time.Now()
 	s.mu.Unlock()
 	s.applied.Store(s.stored.Load())
 }
@@ -58,24 +62,25 @@ func (s *StoreTimes) Applied(index uint64) { s.applied.Store(index) }
 // AppliedAll reports whether the state machine has applied all commands on disk.
 func (s *StoreTimes) AppliedAll() bool { return s.applied.Load() >= s.stored.Load() }
 
-func (s *StoreTimes) foreign() (at time.Time, life time.Duration) {
+// foreignTicket returns when the newest ticket of another process was stored, and the longest lifetime seen.
+func (s *StoreTimes) foreignTicket() (at time.Time, life time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.ticket, s.life
+	return s.foreignStoredAt, s.foreignLifetime
 }
 
 // SinceSilent returns how long ago the newest order was stored whose former holder did not answer.
 func (s *StoreTimes) SinceSilent() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Since(s.silent)
+	return time.Since(s.silentOrderStoredAt)
 }
 
-// logStore reports to StoreTimes what it has stored. A node stores an entry before it votes or applies it, so a successor's
-// wait that counts from here covers every ticket of its predecessor.
+// logStore reports to StoreTimes what it has stored. A node stores an entry before it acknowledges or applies the entry. So
+// a new leader's wait, which counts from the time of storing, covers every ticket of the former leader.
 type logStore struct {
 	raft.LogStore
-	seen *StoreTimes
+	storeTimes *StoreTimes
 }
 
 func (s *logStore) StoreLog(l *raft.Log) error {
@@ -91,10 +96,10 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		if l.Type != raft.LogCommand {
 			continue
 		}
-		s.seen.Stored(l.Index)
+		s.storeTimes.Stored(l.Index)
 		// An entry that this version cannot read gives no node a ticket.
 		if c, err := fsm.DecodeCommand(l.Data); err == nil {
-			s.seen.note(c, now)
+			s.storeTimes.noteCommand(c, now)
 		}
 	}
 	return nil

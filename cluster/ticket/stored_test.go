@@ -47,7 +47,7 @@ func TestSeen(t *testing.T) {
 				if tc.ticketAt {
 					want = time.Now()
 				}
-				if at, life := seen.foreign(); !at.Equal(want) || life != tc.life {
+				if at, life := seen.foreignTicket(); !at.Equal(want) || life != tc.life {
 					t.Errorf("ticket seen at %v, life %v; want %v, %v", at.Sub(start), life, want.Sub(start), tc.life)
 				}
 			})
@@ -74,11 +74,11 @@ func TestSeenNeverGoesBack(t *testing.T) {
 		if err := full.StoreLog(entry(t, 1, 6, fsm.Command{Ticket: &fsm.Ticket{Epoch: 6, Node: "lb2-id"}})); err == nil {
 			t.Fatal("the error of the disk was lost")
 		}
-		if at, life := seen.foreign(); !at.Equal(stored) || life != 3*time.Second {
+		if at, life := seen.foreignTicket(); !at.Equal(stored) || life != 3*time.Second {
 			t.Errorf("seen %v after it was stored, life %v; want 0s and the longest, 3s", at.Sub(stored), life)
 		}
 		seen.Restored()
-		if at, _ := seen.foreign(); !at.Equal(time.Now()) {
+		if at, _ := seen.foreignTicket(); !at.Equal(time.Now()) {
 			t.Errorf("seen %v ago after a snapshot was installed, want now", time.Since(at))
 		}
 	})

@@ -44,7 +44,7 @@ func ticketMutants() []Variant {
 				"round. At the holder's \"ticket granted\", kill -9 its daemon. The successor stored that ticket 110 ms " +
 				"before and has its own 798 ms after that, when the other has 60 ms left. Four rounds, because an election " +
 				"may be late.",
-			Edits: []Edit{{At: "ticket-committed", Before: "tk.t0 = n.now()"}},
+			Edits: []Edit{{At: "ticket-committed", Before: "tk.t0 = n.readClocks()"}},
 		},
 		{
 			Name:     "early-release",
