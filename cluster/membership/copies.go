@@ -13,17 +13,18 @@ import (
 )
 
 const (
-	// copyFor is how long a warning about a copied data directory is shown. Each announcement of the copy renews it.
-	copyFor = time.Minute
-	// restoredFor is how long a warning about a restored data directory is shown.
-	restoredFor = time.Hour
+	// copyWarningLifetime is how long a warning about a copied data directory is shown. Each announcement of the copy renews
+	// it.
+	copyWarningLifetime = time.Minute
+	// restoreWarningLifetime is how long a warning about a restored data directory is shown.
+	restoreWarningLifetime = time.Hour
 )
 
 // Warnings are the current warnings for the operator.
 type Warnings struct {
 	mu       sync.Mutex
 	found    map[string]warning     // by the key given to Add
-	contacts map[string]fsm.Contact // the last one of each member
+	contacts map[string]fsm.Contact // the last Contact of each member, by ID
 }
 
 type warning struct {
@@ -31,7 +32,8 @@ type warning struct {
 	until time.Time
 }
 
-// Add shows a warning for some time, in place of an earlier one with the same key. It reports whether it is new.
+// Add shows a warning for the time lasting, in place of an earlier warning with the same key. It reports whether the warning
+// is new.
 func (w *Warnings) Add(key string, f view.Finding, lasting time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -54,11 +56,10 @@ func (w *Warnings) Current() (current []view.Finding) {
 	return current
 }
 
-// refuseCopy returns an error if another process than that of c answers for the same member: the data directory
-// was copied.
+// refuseCopy returns an error if two processes answer for the member of c, which means that its data directory was copied.
 func (n *Manager) refuseCopy(ctx context.Context, c fsm.Contact) error {
 	if c.ID == n.Member.ID && c.Boot != n.Boot {
-		return n.copied(c.Name, n.Member.Address, c.Member.Address)
+		return n.reportCopy(c.Name, n.Member.Address, c.Member.Address)
 	}
 	known := n.AddressOf(c.ID)
 	if known == "" || known == c.Member.Address {
@@ -71,23 +72,23 @@ func (n *Manager) refuseCopy(ctx context.Context, c fsm.Contact) error {
 	// Tell each machine about the other: neither can find out by itself. refuseCopy answers there, too.
 	_ = n.Peers.Join(ctx, c.ID, c.Member.Address, other)
 	_ = n.Peers.Join(ctx, other.ID, other.Member.Address, c)
-	return n.copied(c.Name, known, c.Member.Address)
+	return n.reportCopy(c.Name, known, c.Member.Address)
 }
 
-// copied records that two processes have the same ServerID, and returns a refusal.
-func (n *Manager) copied(name, one, other string) error {
+// reportCopy records that two processes have the same ServerID, and returns a refusal.
+func (n *Manager) reportCopy(name, one, other string) error {
 	addresses := []string{one, other}
 	slices.Sort(addresses)
 	f := view.Warning(view.CopiedData, fmt.Sprintf("%s runs on two machines, at %s and at %s, with copies of one data directory", name, addresses[0], addresses[1]),
 		"stop buoy on one of them, move its data directory away, and let it join as a new node").About(name)
-	if n.Warnings.Add(name+" copied", f, copyFor) {
+	if n.Warnings.Add(name+" copied", f, copyWarningLifetime) {
 		n.Log.Warn("two machines use copies of one data directory", "member", name, "addresses", addresses)
 	}
 	return fsm.Refusef("%s", f.Text)
 }
 
 // WarnIfRestored warns about a member that has lost entries which it had applied: its data directory is an old copy. The
-// member may still vote, like one that is behind.
+// member may still vote, like any member that is behind.
 func (n *Manager) WarnIfRestored(c fsm.Contact) {
 	n.Warnings.mu.Lock()
 	before := n.Warnings.contacts[c.ID]
@@ -97,6 +98,6 @@ func (n *Manager) WarnIfRestored(c fsm.Contact) {
 		return
 	}
 	n.Warnings.Add(c.ID+" restored", view.Warning(view.CopiedData, c.Name+" has lost entries that it had applied, as if its data directory had been restored from a backup",
-		`stop buoy there, move the data directory away, start buoy, and run "buoy join --replace ADDR" with the address of another member`).About(c.Name), restoredFor)
+		`stop buoy there, move the data directory away, start buoy, and run "buoy join --replace ADDR" with the address of another member`).About(c.Name), restoreWarningLifetime)
 	n.Log.Warn("a member has lost entries that it had applied", "member", c.Name, "last", c.LastIndex, "applied", before.AppliedIndex)
 }
