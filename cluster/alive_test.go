@@ -9,13 +9,13 @@ import (
 func TestAHungLoopIsNotAlive(t *testing.T) {
 	three(t, func(t *testing.T, w *world) {
 		n := w.nodes["lb2"].Node
-		time.Sleep(2 * aliveWithin)
+		time.Sleep(2 * maxStepAge)
 		if !n.Alive() {
 			t.Fatal("a node at rest counts as hung")
 		}
 		hung := make(chan struct{})
-		n.post(func(*loop) { <-hung })
-		time.Sleep(aliveWithin + tickInterval)
+		n.postToLoop(func(*loop) { <-hung })
+		time.Sleep(maxStepAge + tickInterval)
 		if n.Alive() {
 			t.Error("a hung loop counts as alive")
 		}

@@ -80,7 +80,7 @@ func TestArrivalIsMonotonic(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := applier{fsm.New(), &Node{log: hclog.NewNullLogger(), seen: ticket.NewStoreTimes("boot")}}
+	m := applier{fsm.New(), &Node{log: hclog.NewNullLogger(), storeTimes: ticket.NewStoreTimes("boot")}}
 	m.Apply(&raft.Log{Index: 1, Term: 1, Data: data})
 	if at := m.State().Transitions[0].ReceivedAt; !strings.Contains(at.String(), " m=") {
 		t.Errorf("it arrived at %v by the clock on the wall alone", at)

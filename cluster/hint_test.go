@@ -38,12 +38,12 @@ func TestSimDriftIsRepaired(t *testing.T) {
 				var worst time.Duration
 				told := 0
 				for i := range 6 {
-					// Longer than quietAfter, so that each one counts as the first.
+					// Longer than externalChangeWindow, so that each one counts as the first.
 					time.Sleep(6*time.Minute + time.Duration(i)*4370*time.Millisecond)
 					worst = max(worst, w.repaired([]string{"lb2", "elsewhere"}[i%2], time.Minute))
 					time.Sleep(time.Second)
 					last := w.nodes["lb1"].Status().LastMove()
-					if last.Stages.Detect <= hintPatience+10*time.Millisecond {
+					if last.Stages.Detect <= hintGracePeriod+10*time.Millisecond {
 						told++
 					}
 					if s := last.Stages; last.Reason != "the address had been moved away" || s.Detect > 36*time.Second || s.Claim > 100*time.Millisecond {

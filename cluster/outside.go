@@ -8,7 +8,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// newWatcher returns what watches the way of clients from this node; nil if nothing does.
+// newWatcher returns the Watcher that probes whether clients reach the balancers, or nil if Config.Outside is nil.
 func (n *Node) newWatcher() *outside.Watcher {
 	if n.cfg.Outside == nil {
 		return nil
@@ -26,13 +26,13 @@ func (n *Node) newWatcher() *outside.Watcher {
 
 // setOutside puts the Watcher's facts into this node's report.
 func (n *Node) setOutside(facts *fsm.Outside) {
-	if _, changed := n.self.change(func(r *fsm.Report) { r.Outside = facts }); changed {
+	if _, changed := n.self.update(func(r *fsm.Report) { r.Outside = facts }); changed {
 		n.wakeUp()
 	}
 }
 
-// logChanged tells those who read the replicated state that it has changed.
-func (n *Node) logChanged() {
+// notifyLogChanged tells the loop and the Watcher that the replicated state has changed.
+func (n *Node) notifyLogChanged() {
 	n.wakeUp()
 	if n.watcher != nil {
 		n.watcher.LogChanged()
@@ -49,6 +49,6 @@ func watchersWaitFor(commands []fsm.Command, state fsm.State) bool {
 	})
 }
 
-// reachesCloud reports whether this leader can be expected to write to the cloud. If clients do not reach it, its way to
-// the API is likely to be broken too, and finding that out would take many seconds.
+// reachesCloud reports whether this leader can be expected to write to the cloud. If clients do not reach this node, its
+// route to the API is probably broken too, and finding that out would take many seconds.
 func (l *loop) reachesCloud() bool { return l.self.canWrite() && !l.lead.cutOff }

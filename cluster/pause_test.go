@@ -107,8 +107,8 @@ func TestPauseBeforeTheRequest(t *testing.T) {
 		lb1 := w.nodes["lb1"]
 		order := fsm.Order{IP: testIP, To: lb1.member.ID, Code: fsm.MoveDrift}
 		var fence assigner.Fence
-		w.must(lb1.call(context.Background(), func(l *loop) error {
-			fence, _ = l.fence(l.lead, &order)
+		w.must(lb1.callOnLoop(context.Background(), func(l *loop) error {
+			fence, _ = l.newFence(l.lead, &order)
 			return nil
 		}))
 		w.pause()

@@ -76,7 +76,7 @@ func TestSwitchedOffInAClusterOfThree(t *testing.T) {
 	for _, off := range []string{"lb3", "lb1"} { // lb1 leads
 		three(t, func(t *testing.T, w *world) {
 			w.nodes[off].quit()
-			time.Sleep(reachableFor + tickInterval)
+			time.Sleep(probeAnswerLifetime + tickInterval)
 			w.until(func() bool { return w.leader() != nil })
 			m, _ := w.leader().Status().Member(off)
 			if !m.Off || !m.Voter || m.StateText(time.Now()) != "off" {

@@ -30,12 +30,12 @@ func askedPause(d time.Duration) error {
 func nodeWithoutRaft() *Node {
 	n := &Node{
 		cfg: Config{Member: fsm.Member{ID: "lb1-id", Name: "lb1", Instance: "101"}, Boottime: clock.Boottime},
-		log: hclog.NewNullLogger(), boot: "this process", seen: ticket.NewStoreTimes("this process"),
+		log: hclog.NewNullLogger(), boot: "this process", storeTimes: ticket.NewStoreTimes("this process"),
 		calls: make(chan func(*loop), 64), stopped: make(chan struct{}),
 	}
 	n.replica = &replica.Replica{Options: replica.Options{Member: n.cfg.Member, Log: n.log}, FSM: fsm.New()}
 	n.Members = membership.New(n.replica, membership.Options{})
-	n.links = election.New(nil, election.Options{Replica: n.replica})
+	n.transport = election.New(nil, election.Options{Replica: n.replica})
 	return n
 }
 
@@ -47,7 +47,7 @@ func leaderLoop() *loop {
 	l := newLoop(ctx, n)
 	l.lead = &leaderState{
 		term: 7, ctx: ctx, cancel: cancel, readyAt: time.Now(),
-		peers: map[string]*peer{"lb2-id": {}}, standing: map[string]eligibility{}, addresses: map[netip.Addr]*address{testIP: {}},
+		peers: map[string]*peer{"lb2-id": {}}, eligibility: map[string]eligibility{}, addresses: map[netip.Addr]*address{testIP: {}},
 	}
 	return l
 }
@@ -73,7 +73,7 @@ func TestRetryPause(t *testing.T) {
 		{3, 0, askedPause(time.Millisecond), 2 * time.Second, 2 * time.Second},
 	} {
 		for range 20 {
-			if got := retryPause(tc.failures, tc.failing, tc.err); got < tc.least || got > tc.most {
+			if got := retryDelay(tc.failures, tc.failing, tc.err); got < tc.least || got > tc.most {
 				t.Errorf("after %d failures in %v (%v): %v, want %v to %v", tc.failures+1, tc.failing, tc.err, got, tc.least, tc.most)
 			}
 		}
@@ -91,7 +91,7 @@ func TestRepeatedErrorIsLoggedOnce(t *testing.T) {
 		`the API answers 503 "Unavailable" (request 8ef30f59-9604)`, `the API answers 503 "Unavailable" (request 56c8-bded)`,
 		`the API answers 401 "Unable to authenticate you" (request 7)`, `refused for 10s`, `refused for 1m12s`,
 	} {
-		l.failed(a, fsm.Order{IP: testIP}, assigner.Outcome{}, errors.New(text))
+		l.noteFailure(a, fsm.Order{IP: testIP}, assigner.Outcome{}, errors.New(text))
 		if got := a.lastError; got != text {
 			t.Errorf("the status shows %q, not the latest", got)
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// SetHealth sets the results of the local checks, and whether systemd is starting a failed balancer again. detect is how
-// long it took to notice the change; the record of a move that follows contains it.
+// SetHealth sets the results of the local checks. returning says that systemd is starting a failed balancer again. detect is
+// how long it took to notice the change, for the record of a move that follows.
 func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duration) {
 	_, was := n.self.get()
 	r, changed := n.self.setChecks(checks, returning, detect)
@@ -24,7 +24,7 @@ func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duratio
 		return
 	}
 	if starting := was.Health == fsm.HealthUnknown && r.Health == fsm.HealthUnknown; !starting {
-		n.logVerdict(r, detect)
+		n.logHealth(r, detect)
 	}
 	n.wakeUp()
 }
@@ -32,53 +32,53 @@ func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duratio
 // Demand returns which backends clients use, as far as this node's log says. The caller must not change the result.
 func (n *Node) Demand() fsm.Demand { return n.replica.FSM.Demand() }
 
-func (n *Node) logVerdict(r fsm.Report, detect time.Duration) {
+func (n *Node) logHealth(r fsm.Report, detect time.Duration) {
 	m, _ := n.self.get()
 	n.logEvent("verdict", "health", r.Health, "priority", r.Priority, "base", m.Priority, "detect", detect)
 }
 
-// forwardTimeout bounds the delivery of a report. The leader's next probe finds a lost one.
+// forwardTimeout bounds the delivery of a report. If a report is lost, the leader gets it with its next probe.
 const forwardTimeout = time.Second
 
-// forward sends this node's report to the leader that it follows, once.
-func (l *loop) forward() {
+// forwardReport sends this node's report to the leader, unless that report was sent already.
+func (l *loop) forwardReport() {
 	_, r := l.self.get()
-	if l.lead != nil || l.forwarded == r.Seq {
+	if l.lead != nil || l.forwardedSeq == r.Seq {
 		return
 	}
 	id, address := l.replica.Leader()
 	if id == "" || id == l.cfg.Member.ID || address == "" {
 		return
 	}
-	l.forwarded = r.Seq
-	l.forwarding++
+	l.forwardedSeq = r.Seq
+	l.reportsInFlight++
 	l.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(l.ctx, forwardTimeout)
 		defer cancel()
 		if err := l.cfg.Peers.Forward(ctx, id, address, r); err != nil {
 			l.log.Debug("report not delivered", "leader", l.replica.NameOf(id), "error", err)
 		}
-		l.post(func(l *loop) { l.forwarding-- })
+		l.postToLoop(func(l *loop) { l.reportsInFlight-- })
 	})
 }
 
 // Receive takes the report of another member, at the leader. It does not wait until the report is committed.
 func (n *Node) Receive(ctx context.Context, r fsm.Report) error {
-	return n.call(ctx, func(l *loop) error { return l.received(r) })
+	return n.callOnLoop(ctx, func(l *loop) error { return l.storeReport(r) })
 }
 
-func (l *loop) received(r fsm.Report) error {
+func (l *loop) storeReport(r fsm.Report) error {
 	if l.lead == nil {
 		return l.replica.NotLeader()
 	}
 	if p := l.lead.peers[r.Member]; p != nil { // otherwise the first probe brings it
-		p.contact.Report = newer(p.contact.Report, r)
+		p.contact.Report = newerReport(p.contact.Report, r)
 	}
 	return nil
 }
 
-// newer returns got, unless have is a later report of the same process.
-func newer(have, got fsm.Report) fsm.Report {
+// newerReport returns got, unless have is a later report of the same process.
+func newerReport(have, got fsm.Report) fsm.Report {
 	if have.Boot == got.Boot && have.Seq > got.Seq {
 		return have
 	}
@@ -108,11 +108,11 @@ type selfReport struct {
 	mu     sync.Mutex
 	member fsm.Member
 	report fsm.Report
-	faults [causes]writeFault
+	faults [numCauses]writeFault
 	local  bool // the holder of an address must be able to write
 }
 
-// init begins the reports of this process.
+// init sets the first report of this process.
 func (s *selfReport) init(m fsm.Member, boot string, local bool) {
 	s.member, s.local = m, local
 	s.report = fsm.Report{Member: m.ID, Boot: boot, Seq: 1, Health: fsm.HealthUnknown, Priority: m.Priority, CanHold: !local}
@@ -121,15 +121,16 @@ func (s *selfReport) init(m fsm.Member, boot string, local bool) {
 	}
 }
 
-// get returns this node with its present policy, and its report.
+// get returns this node's Member, with the current policy, and its report.
 func (s *selfReport) get() (fsm.Member, fsm.Report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.member, s.report
 }
 
-// change changes the report, and returns whether it says anything new. New outputs of the checks alone do not count.
-func (s *selfReport) change(do func(r *fsm.Report)) (r fsm.Report, changed bool) {
+// update lets do modify the report. It returns the report, and whether it says anything new. A change in the outputs of the
+// checks alone does not count as new.
+func (s *selfReport) update(do func(r *fsm.Report)) (r fsm.Report, changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.report
@@ -148,7 +149,7 @@ func (s *selfReport) change(do func(r *fsm.Report)) (r fsm.Report, changed bool)
 
 // setChecks replaces the checks and reports whether anything but their outputs changed.
 func (s *selfReport) setChecks(checks []fsm.Check, returning bool, detect time.Duration) (fsm.Report, bool) {
-	return s.change(func(r *fsm.Report) {
+	return s.update(func(r *fsm.Report) {
 		was := *r
 		r.Health, r.Priority = fsm.AssessHealth(s.member.Priority, checks)
 		r.Checks, r.Service, r.Returning = slices.Clone(checks), fsm.ServiceOf(checks), returning
@@ -158,27 +159,27 @@ func (s *selfReport) setChecks(checks []fsm.Check, returning bool, detect time.D
 	})
 }
 
-// setState sets what this daemon is doing. When it ends, that is final.
+// setState sets what this daemon is doing. The states Stopping and Restarting are final.
 func (s *selfReport) setState(a fsm.Activity) {
-	s.change(func(r *fsm.Report) {
+	s.update(func(r *fsm.Report) {
 		if r.State != fsm.Stopping && r.State != fsm.Restarting {
 			r.State = a
 		}
 	})
 }
 
-// cause is why this node cannot write to the cloud.
-type cause int
+// faultCause is why this node cannot write to the cloud.
+type faultCause int
 
-// The causes. The first one with a fault is reported.
+// The causes, in order of precedence: the report has the fault of the first cause that has a fault.
 const (
-	causeDisk  cause = iota
-	causeClaim       // its token, or its route to the API
-	causes
+	causeDisk  faultCause = iota
+	causeClaim            // the node's token or its route to the API does not work
+	numCauses
 )
 
-// setFault sets the fault of one cause, "" for none, and reports whether the reported fault changed.
-func (s *selfReport) setFault(c cause, fault string) bool {
+// setFault sets the fault of one cause, or clears it if fault is "". It reports whether the node's report has changed.
+func (s *selfReport) setFault(c faultCause, fault string) bool {
 	return s.storeFault(c, writeFault{text: fault})
 }
 
@@ -188,11 +189,11 @@ func (s *selfReport) setClaimFault(err error) bool {
 	return s.storeFault(causeClaim, writeFault{oneline.Of(err.Error()), oneline.Of(todo)})
 }
 
-// writeFault is why this node cannot write to the cloud, and the part of that text that says what to do.
+// writeFault says why this node cannot write to the cloud. remedy is the part of text that says what to do.
 type writeFault struct{ text, remedy string }
 
-func (s *selfReport) storeFault(c cause, fault writeFault) bool {
-	_, changed := s.change(func(r *fsm.Report) {
+func (s *selfReport) storeFault(c faultCause, fault writeFault) bool {
+	_, changed := s.update(func(r *fsm.Report) {
 		s.faults[c] = fault
 		first := cmp.Or(s.faults[:]...)
 		r.ClaimFault, r.ClaimRemedy = first.text, first.remedy
@@ -202,15 +203,17 @@ func (s *selfReport) storeFault(c cause, fault writeFault) bool {
 	return changed
 }
 
-// fault returns the fault of one cause, "" for none.
-func (s *selfReport) fault(c cause) string {
+// faultOf returns the fault of one cause, "" for none.
+func (s *selfReport) faultOf(c faultCause) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.faults[c].text
 }
 
 // canWrite reports whether this node can write to the cloud, as far as it knows.
-func (s *selfReport) canWrite() bool { return s.fault(causeClaim) == "" && s.fault(causeDisk) == "" }
+func (s *selfReport) canWrite() bool {
+	return s.faultOf(causeClaim) == "" && s.faultOf(causeDisk) == ""
+}
 
 // Policy is what a node may change about itself while it runs.
 type Policy struct {
@@ -219,13 +222,13 @@ type Policy struct {
 	PreemptDelay time.Duration
 	RestartGrace time.Duration
 	MoveAfter    time.Duration
-	Ports        []uint16 // that clients use
+	Ports        []uint16 // the ports that clients use
 	Outside      outside.Settings
 }
 
-// SetPolicy changes this node's policy soon, between two steps of the loop.
+// SetPolicy changes this node's policy. It returns at once; the loop makes the change between two steps.
 func (n *Node) SetPolicy(p Policy) {
-	n.post(func(l *loop) {
+	n.postToLoop(func(l *loop) {
 		l.ports.Store(&p.Ports)
 		if l.watcher != nil {
 			l.watcher.SetSettings(p.Outside)
@@ -234,18 +237,18 @@ func (n *Node) SetPolicy(p Policy) {
 		if !changed {
 			return
 		}
-		// The report alone would show the leader the new priority with the old preempt settings. The next probe brings
-		// both.
-		if l.forwarded == r.Seq-1 {
-			l.forwarded = r.Seq
+		// Do not forward this report: the leader would see the new priority with the old preempt settings. The leader's next
+		// probe brings both.
+		if l.forwardedSeq == r.Seq-1 {
+			l.forwardedSeq = r.Seq
 		}
-		l.logVerdict(r, 0)
+		l.logHealth(r, 0)
 	})
 }
 
-// setPolicy changes the policy, and returns whether the priority that follows from it is another one.
+// setPolicy changes the policy. It returns the report, and whether the effective priority has changed.
 func (s *selfReport) setPolicy(p Policy) (fsm.Report, bool) {
-	return s.change(func(r *fsm.Report) {
+	return s.update(func(r *fsm.Report) {
 		s.member.Priority, s.member.Preempt, s.member.PreemptDelay = p.Priority, p.Preempt, p.PreemptDelay
 		s.member.RestartGrace, s.member.MoveAfter = p.RestartGrace, p.MoveAfter
 		_, r.Priority = fsm.AssessHealth(p.Priority, r.Checks)

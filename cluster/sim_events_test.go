@@ -202,7 +202,7 @@ func (s *walk) forceElection(n *testNode) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	return n.links.StandForElection(ctx) == nil // not while its disk hangs
+	return n.transport.StandForElection(ctx) == nil // not while its disk hangs
 }
 
 // twoLeaders isolates the leader while it writes and makes n the next leader, so that two nodes are in raft's state

@@ -16,18 +16,18 @@ import (
 )
 
 const (
-	// afterOrder is how long other entries wait after an order has begun: each one keeps the disks busy.
-	afterOrder = 100 * time.Millisecond
-	// writeRetry is the pause after entries that could not be committed.
-	writeRetry = time.Second
-	// wedgedAfter is how long commits may fail before the process ends.
-	wedgedAfter = 15 * time.Second
-	// proofFresh is how long the last commit proves that this leader can commit.
-	proofFresh = time.Second
+	// writeDelayAfterOrder is how long other entries wait after an order has begun, because each entry keeps the disks busy.
+	writeDelayAfterOrder = 100 * time.Millisecond
+	// writeRetryDelay is how long to wait after entries could not be committed.
+	writeRetryDelay = time.Second
+	// maxCommitStall is how long commits may fail before the process ends.
+	maxCommitStall = 15 * time.Second
+	// barrierLifetime is how long a committed barrier proves that this leader can commit.
+	barrierLifetime = time.Second
 )
 
-// updateLog commits what the log does not say yet. The next step repeats what has failed. It returns when to try again;
-// zero if it need not wait.
+// updateLog starts to commit what the log does not say yet; a later step repeats what fails. It returns when to call it
+// again if entries are held back behind an order, and zero otherwise.
 func (l *loop) updateLog(v fsm.View, now time.Time) time.Time {
 	t := l.lead
 	if t.writing || t.handingOver || now.Before(t.writeAt) {
@@ -35,35 +35,36 @@ func (l *loop) updateLog(v fsm.View, now time.Time) time.Time {
 	}
 	moves := len(t.unlogged)
 	state := l.replica.State()
-	commands := slices.Concat(l.missing(state, now), fsm.BackendEntries(v, now), fsm.ProofEntries(v), t.unlogged)
-	switch after := t.orderedAt.Add(afterOrder); {
-	case len(commands) == 0:
+	commands := slices.Concat(l.findMissingEntries(state, now), fsm.BackendEntries(v, now), fsm.ProofEntries(v), t.unlogged)
+	if len(commands) == 0 {
 		return time.Time{}
-	case moves == 0 && now.Before(after):
-		return after
+	}
+	notBefore := t.orderedAt.Add(writeDelayAfterOrder)
+	if moves == 0 && now.Before(notBefore) {
+		return notBefore
 	}
 	t.writing = true
 	urgent := moves > 0 || watchersWaitFor(commands, state)
 	l.wg.Go(func() {
 		err := l.applyAll(t.ctx, commands)
-		l.post(func(l *loop) { l.logUpdated(t, moves, urgent, err) })
+		l.postToLoop(func(l *loop) { l.handleLogUpdate(t, moves, urgent, err) })
 	})
 	return time.Time{}
 }
 
-// logUpdated handles the end of updateLog, which has written the first moves of t.unlogged. urgent says that the
-// followers need the entries at once.
-func (l *loop) logUpdated(t *leaderState, moves int, urgent bool, err error) {
+// handleLogUpdate handles the result of updateLog. moves is how many entries of t.unlogged were written, and urgent says
+// that the followers need the entries at once.
+func (l *loop) handleLogUpdate(t *leaderState, moves int, urgent bool, err error) {
 	t.writing = false
 	if err != nil {
-		t.writeAt = time.Now().Add(writeRetry)
+		t.writeAt = time.Now().Add(writeRetryDelay)
 		l.log.Debug("state not committed", "error", err)
 		return
 	}
 	t.unlogged = t.unlogged[moves:]
-	if urgent && l.lead == t { // followers learn with the next entry that these are committed
-		t.untold = t.proving // that entry may have left before
-		l.prove()
+	if urgent && l.lead == t { // followers learn only with the next entry that these entries are committed
+		t.needsAnotherBarrier = t.barrierPending // a barrier that is under way may have been sent too early for that
+		l.startBarrier()
 	}
 }
 
@@ -84,8 +85,9 @@ func (n *Node) applyAll(ctx context.Context, commands []fsm.Command) error {
 	return errs
 }
 
-// missing returns what the log does not say yet, besides the moves.
-func (l *loop) missing(s fsm.State, now time.Time) []fsm.Command {
+// findMissingEntries returns the entries, other than moves, that the log lacks: the cluster's ID, changes of the members and
+// their reports, and the ends of expired drains.
+func (l *loop) findMissingEntries(s fsm.State, now time.Time) []fsm.Command {
 	var out []fsm.Command
 	if s.ClusterID == "" {
 		out = l.Members.Found()
@@ -100,11 +102,11 @@ func (l *loop) missing(s fsm.State, now time.Time) []fsm.Command {
 		}
 	}
 	self, report := l.self.get()
-	out = append(out, missingOf(s, self, report)...)
+	out = append(out, findMissingMemberEntries(s, self, report)...)
 	for id, p := range l.lead.peers {
-		if m := p.contact.Member; !p.answered.IsZero() && p.contact.ID == id && addresses[id] != "" {
-			m.Address = addresses[id] // where it answers, whatever it says itself
-			out = append(out, missingOf(s, m, p.contact.Report)...)
+		if m := p.contact.Member; !p.answeredAt.IsZero() && p.contact.ID == id && addresses[id] != "" {
+			m.Address = addresses[id] // the address at which the member answers counts, not the address that it reports
+			out = append(out, findMissingMemberEntries(s, m, p.contact.Report)...)
 		}
 	}
 	for _, c := range s.Claims {
@@ -118,7 +120,8 @@ func (l *loop) missing(s fsm.State, now time.Time) []fsm.Command {
 	return append(out, ends...)
 }
 
-func missingOf(s fsm.State, m fsm.Member, r fsm.Report) []fsm.Command {
+// findMissingMemberEntries returns the entries that bring the log up to date about the member m and its report r.
+func findMissingMemberEntries(s fsm.State, m fsm.Member, r fsm.Report) []fsm.Command {
 	var out []fsm.Command
 	if s.Members[m.ID] != m {
 		out = append(out, fsm.Command{Member: &m})
@@ -129,45 +132,47 @@ func missingOf(s fsm.State, m fsm.Member, r fsm.Report) []fsm.Command {
 	return out
 }
 
-// prove commits a barrier, and ends the process if that fails for too long. raft's state Leader proves nothing.
-func (l *loop) prove() {
+// startBarrier starts to commit a barrier, and ends the process if that fails for too long. raft's state Leader alone does
+// not prove that this node can commit.
+func (l *loop) startBarrier() {
 	t := l.lead
-	if t.proving || t.handingOver {
+	if t.barrierPending || t.handingOver {
 		return
 	}
-	t.proving = true
+	t.barrierPending = true
 	l.wg.Go(func() {
-		err := l.proveProgress(t.ctx)
-		l.post(func(l *loop) { l.proved(t, err) })
+		err := l.commitBarrier(t.ctx)
+		l.postToLoop(func(l *loop) { l.handleBarrierResult(t, err) })
 	})
 }
 
-// proveAgain calls prove unless that has just succeeded: the entry would delay the next ticket. It runs with each check
-// of an address, because a leader at rest writes nothing else.
-func (l *loop) proveAgain() {
-	if time.Since(l.lead.provedAt) > proofFresh {
-		l.prove()
+// startBarrierIfStale starts a barrier unless one has just been committed, because a needless entry would delay the next
+// ticket. It runs with each verification of an address, because a leader at rest writes nothing else.
+func (l *loop) startBarrierIfStale() {
+	if time.Since(l.lead.barrierCommittedAt) > barrierLifetime {
+		l.startBarrier()
 	}
 }
 
-func (l *loop) proved(t *leaderState, err error) {
-	t.proving = false
+// handleBarrierResult handles the result of startBarrier.
+func (l *loop) handleBarrierResult(t *leaderState, err error) {
+	t.barrierPending = false
 	switch {
 	case errors.Is(err, ErrCannotCommit):
-		l.ended = err
+		l.exitErr = err
 	case err == nil && l.lead == t:
-		t.provedAt = time.Now()
-		if t.untold {
-			t.untold = false
-			l.prove()
+		t.barrierCommittedAt = time.Now()
+		if t.needsAnotherBarrier {
+			t.needsAnotherBarrier = false
+			l.startBarrier()
 		}
-		l.checkReady()
+		l.updateReadiness()
 	}
 }
 
-// proveProgress commits a barrier, and repeats that each second until it succeeds or ctx ends with the term. The error
-// is ErrCannotCommit if this node has led all the while.
-func (n *Node) proveProgress(ctx context.Context) error {
+// commitBarrier commits a barrier, and retries each second until it succeeds or ctx ends with the term. It returns
+// ErrCannotCommit if this node has led for maxCommitStall without a commit.
+func (n *Node) commitBarrier(ctx context.Context) error {
 	began := time.Now()
 	for {
 		err := n.replica.Await(ctx, n.replica.Raft.Barrier(replica.ApplyTimeout), replica.ApplyTimeout)
@@ -175,15 +180,15 @@ func (n *Node) proveProgress(ctx context.Context) error {
 			return err
 		}
 		if !n.replica.Leads() {
-			began = time.Now() // the loop is about to learn that
+			began = time.Now() // the loop is about to learn that the term has ended
 		}
-		if failing := time.Since(began); failing > wedgedAfter {
+		if failing := time.Since(began); failing > maxCommitStall {
 			stacks := make([]byte, 1<<20)
 			stacks = stacks[:runtime.Stack(stacks, true)]
 			n.log.Error("this node leads but commits nothing", "for", failing, "error", err, "goroutines", string(stacks))
 			return fmt.Errorf("%w: it leads, and has committed nothing for %v: %w", ErrCannotCommit, failing.Round(time.Millisecond), err)
 		}
-		if err := clock.Sleep(ctx, writeRetry); err != nil {
+		if err := clock.Sleep(ctx, writeRetryDelay); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,7 @@ func TestHalfSwitchedOff(t *testing.T) {
 						w.nodes[name].quit()
 					}
 				}
-				time.Sleep(reachableFor + tickInterval)
+				time.Sleep(probeAnswerLifetime + tickInterval)
 				w.settles(tc.holder, 10*time.Second)
 				if n := w.voters(); n != 3 {
 					t.Errorf("%d members vote, want the 3 that are on", n)

@@ -1,0 +1,133 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+const (
+	// cloudReadTimeout bounds a read-only request to the provider.
+	cloudReadTimeout = 10 * time.Second
+	// A node that does not lead tests itself every selfTestInterval. After a failure it tries again after
+	// selfTestRetryDelay.
+	selfTestInterval   = 5 * time.Minute
+	selfTestRetryDelay = 15 * time.Second
+)
+
+// selfTest is the schedule of this node's tests of itself.
+type selfTest struct {
+	due      time.Time
+	running  bool
+	failures int
+	refusals map[fsm.Refusal]error // the orders that the cloud has refused since the last self-test
+}
+
+// startSelfTestIfDue starts a self-test if one is due. A leader needs no self-test unless the cloud has refused something,
+// because verifying the addresses proves as much.
+func (l *loop) startSelfTestIfDue(now time.Time) {
+	s := &l.selfTest
+	unneeded := l.lead != nil && l.self.faultOf(causeClaim) == "" && len(s.refusals) == 0
+	if l.cfg.Claimer == nil || l.stopping || s.running || unneeded {
+		return
+	}
+	if now.Before(s.due) {
+		// A node that cannot write tests a new token at once.
+		hasNewToken := l.cfg.Renewed != nil && l.self.faultOf(causeClaim) != "" && l.cfg.Renewed()
+		if !hasNewToken {
+			return
+		}
+	}
+	s.running = true
+	l.wg.Go(func() {
+		ctx, cancel := context.WithTimeout(l.ctx, cloudReadTimeout)
+		defer cancel()
+		err := l.SelfTest(ctx)
+		l.postToLoop(func(l *loop) { l.handleSelfTestResult(err) })
+	})
+}
+
+// SelfTest checks that this node could claim the addresses. It writes nothing.
+func (n *Node) SelfTest(ctx context.Context) error {
+	if n.cfg.Claimer == nil {
+		return fsm.Refusef("%s is a witness: it never holds the address", n.cfg.Member.Name)
+	}
+	return n.cfg.Claimer.SelfTest(ctx, n.cfg.FloatingIPs...)
+}
+
+// handleSelfTestResult reports the result of a self-test, and schedules the next self-test.
+func (l *loop) handleSelfTestResult(err error) {
+	s := &l.selfTest
+	s.running = false
+	switch {
+	case err == nil:
+		s.failures = 0
+		s.due = time.Now().Add(selfTestInterval)
+		if l.self.setFault(causeClaim, "") {
+			l.log.Info("self-test passed: this node can write to the cloud again")
+		}
+		l.attributeRefusals(time.Now())
+		return
+	case isOwnFault(err) && errors.Is(err, assigner.ErrPartial):
+		// An address that no longer exists must not keep this node from the others.
+		l.log.Warn("self-test failed for an address: this node can claim only the others", "error", err)
+	case isOwnFault(err): //lab:own-fault
+		if l.self.setClaimFault(err) {
+			l.log.Error("self-test failed: this node cannot write to the cloud", "error", err)
+		}
+	default:
+		l.log.Warn("self-test without a result", "error", err)
+	}
+	clear(s.refusals)
+	// Retry soon: if the self-tests of all nodes fail, no node can claim until then.
+	s.due = time.Now().Add(selfTestRetryDelay << min(s.failures, 2))
+	s.failures++
+}
+
+// attributeRefusals blames the targets of the refused orders, because this node has passed its self-test. But if the cloud
+// has refused every eligible member for an address, this node counts as unable to write. Config.Local is the exception,
+// because the node has then tried only for itself.
+func (l *loop) attributeRefusals(now time.Time) {
+	refusals := l.selfTest.refusals
+	defer clear(refusals)
+	if l.lead == nil {
+		return
+	}
+	v := l.buildView(l.replica.State(), now)
+	for _, a := range v.Addresses {
+		var refused error
+		hasTarget := slices.ContainsFunc(v.Members, func(c fsm.Candidate) bool {
+			ok, _ := fsm.Eligible(c)
+			err, justRefused := refusals[fsm.Refusal{IP: a.IP, Member: c.Member.ID}]
+			if justRefused {
+				refused = err
+			}
+			return ok && !justRefused && !slices.Contains(a.Refused, c.Member.ID)
+		})
+		if !hasTarget && refused != nil && !l.cfg.Local {
+			l.reportUnableToWrite(refused)
+			return // the other refusals then say nothing about their targets either
+		}
+	}
+	for r := range refusals {
+		r.Until = now.Add(fsm.RefusedFor).UTC()
+		l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Refusal: &r})
+	}
+}
+
+// reportUnableToWrite puts into this node's report that it cannot write to the cloud. The next self-test will clear the fault
+// although it only reads, so that test is delayed longer each time.
+func (l *loop) reportUnableToWrite(err error) {
+	l.self.setClaimFault(err)
+	l.selfTest.due = time.Now().Add(min(selfTestRetryDelay<<min(l.writeFailures, 8), selfTestInterval))
+	l.writeFailures++
+	for _, r := range l.replica.State().Refusals { // it was not the targets' fault
+		r.Until = time.Time{}
+		l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Refusal: &r})
+	}
+	l.wakeUp()
+}

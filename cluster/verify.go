@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// verifyAddress asks the cloud who has the address, and writes nothing.
+func (l *loop) verifyAddress(p fsm.Placement, state fsm.State, now time.Time) {
+	a, o := l.lead.addresses[p.IP], l.orderFor(p, state, now)
+	open, last := a.unansweredOrder(p, state, now), l.loadMemory(p.IP, state).Move
+	a.drift.rescheduleIfDue(now)
+	l.startBarrierIfStale()
+	l.startClaimerCall(a, "", func(ctx context.Context, _ *leaderState) func() {
+		ctx, cancel := context.WithTimeout(ctx, cloudReadTimeout)
+		defer cancel()
+		h, err := l.cfg.Claimer.Holder(ctx, p.IP)
+		return func() {
+			switch {
+			case a.target != p.Member: // the target has changed during the request, so reconcile verifies again
+			case err != nil:
+				l.noteFailure(a, o, assigner.Outcome{}, err)
+			default:
+				l.handleVerification(a, o, open, h, last)
+			}
+		}
+	})
+}
+
+// handleVerification acts on the cloud's answer h. o is the order that would bring the address to where it belongs, open is
+// an earlier order that the cloud has not answered, and last is the last move that the cloud has accepted.
+func (l *loop) handleVerification(a *address, o, open fsm.Order, h assigner.Holding, last assigner.Move) {
+	now, outdated := time.Now(), !h.Unknown && last.Outdated(h.Instance)
+	if outdated {
+		h.Instance = last.To
+	}
+	at := l.replica.State().MemberWith(h.Instance).ID
+	step := fsm.NextStep(o.To, open.To, true, at)
+	if step == fsm.StepGiveUp {
+		step = fsm.NextStep(o.To, "", true, at)
+		l.abandonOrder(a, open)
+	}
+	out := assigner.Outcome{Instance: h.Instance, Confirmed: now}
+	switch {
+	case step == fsm.StepAdopt:
+		a.abandonedUntil = time.Time{}
+		l.noteConfirmed(a, open.ByOurClock(), out)
+	case h.Unknown: // the provider cannot tell the holder, so the log counts
+		a.observedLocation = observedLocation{instance: l.replica.State().Claims[o.IP].Instance, known: true}
+		a.abandonedUntil = time.Time{}
+		a.due = a.planVerification(l.cfg.VerifyInterval)
+	case step == fsm.StepRest && outdated:
+		a.due = now.Add(outdatedVerifyInterval)
+		a.clearFailures()
+	case step == fsm.StepRest:
+		l.noteConfirmed(a, o, out)
+	default:
+		l.noteFoundElsewhere(a, o.IP, h.Instance, now)
+		a.abandonedUntil = time.Time{}
+		a.due = a.planVerification(l.cfg.VerifyInterval)
+		a.clearFailures()
+	}
+}
+
+// verifyDelaysAfterMove are the delays before the verifications that follow a move. They are short because a write of a
+// former leader may still be on its way, or in the cloud's queue.
+var verifyDelaysAfterMove = []time.Duration{2 * time.Second, 3 * time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second}
+
+// planVerification returns when to verify the address again. After a move, each call uses up one of verifyDelaysAfterMove.
+func (a *address) planVerification(interval time.Duration) time.Time {
+	interval = time.Duration(float64(interval) * (0.8 + 0.4*rand.Float64()))
+	if a.isConfirmed() && a.verificationsSinceMove < len(verifyDelaysAfterMove) {
+		interval = min(interval, verifyDelaysAfterMove[a.verificationsSinceMove])
+		a.verificationsSinceMove++
+	}
+	return time.Now().Add(interval)
+}
