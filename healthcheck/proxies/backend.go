@@ -8,27 +8,27 @@ import (
 )
 
 const (
-	// backupTime is how long backup servers that answer well may stand in until the backend is broken. A deployment restarts a
-	// server in less.
-	backupTime = time.Minute
-	// maxSettle limits how long a backend whose checks have failed must pass them again.
-	maxSettle = 30 * time.Second
+	// maxBackupTime is how long working backup servers may stand in before the backend counts as broken. A deployment
+	// restarts a server in less time.
+	maxBackupTime = time.Minute
+	// maxSettleTime limits how long a backend must pass its checks again, after failed checks, before it counts as working.
+	maxSettleTime = 30 * time.Second
 	// provenFor is how long an answer or a passed check shows that a backend is meant to work.
 	provenFor = 24 * time.Hour
 )
 
-// condition is what the servers of a backend look like in one reading.
-type condition int
+// serverCondition is what the servers of a backend look like in one reading.
+type serverCondition int
 
 const (
-	working  condition = iota
-	unproven           // a regular server is up, but has not passed its latest check
-	rising             // no regular server is up, but one has passed its latest check
-	down               // no regular server is up, or there is none
-	shut               // an operator has taken all regular servers out
+	working  serverCondition = iota
+	unproven                 // a regular server is up, but has not passed its latest check
+	rising                   // no regular server is up, but one has passed its latest check
+	down                     // no regular server is up, or there is none
+	shut                     // an operator has taken all regular servers out
 )
 
-func (d backendDetails) condition() condition {
+func (d backendDetails) classifyServers() serverCondition {
 	switch g := d.regular; {
 	case g.passed:
 		return working
@@ -44,62 +44,68 @@ func (d backendDetails) condition() condition {
 
 // backendHistory is what the readings of one backend have shown.
 type backendHistory struct {
-	line             backendLine // the newest, from the overview or the details
-	overviewRequests int         // in the last overview
+	line             backendLine // the newest line, from the overview or the details
+	overviewRequests int         // the request counter in the last overview
 
-	// The last details, when they were read, and from which process. Before the first, details has only the counters from which
-	// to count.
+	// The last details, when they were read, and from which process. Before the first reading, details has only the
+	// starting values of the counters.
 	details backendDetails
 	readAt  time.Time
 	pid     int
 
-	outSince    time.Time // since when no regular server works; zero if one does
-	outShut     bool      // that is on purpose
-	recoveredAt time.Time // when that last ended
-	shakySince  time.Time // since when its servers are up, but fail their checks; zero if they do not
-	settledAt   time.Time // from when it counts as working again, after either
+	outageSince        time.Time // when the outage began: no regular server works; zero without an outage
+	outageIntended     bool      // an operator has caused the outage on purpose
+	recoveredAt        time.Time // when the last outage ended
+	checksFailingSince time.Time // since when the servers are up but fail their checks; otherwise zero
+	settledAt          time.Time // when the backend counts as working again, after an outage or failed checks
 
-	size                           float64 // at readAt
+	size                           float64 // the number of answers, which decays with time, as of readAt
 	answeredAt, usedAt, observedAt time.Time
 	provenAt                       time.Time
 
-	failures     errorSeries // since the last answer
+	failures     errorSeries // the failed requests since the last answer
 	lastFailures errorTimes
-	stall        stall
+	stall        stallDetector
 }
 
-// update notes the details that the process pid has just sent.
-func (b *backendHistory) update(d backendDetails, pid int, now time.Time) {
+// recordDetails updates the history with the details that the process pid has just sent.
+func (b *backendHistory) recordDetails(d backendDetails, pid int, now time.Time) {
 	earlier := b.details
-	if pid != b.pid && d.restarted(earlier) {
+	if pid != b.pid && d.hasResetCounters(earlier) {
 		earlier = backendDetails{}
 	}
-	t := d.since(earlier, within(provenFor, b.provenAt, now))
-	if b.readAt.IsZero() { // the servers' counters may be of long ago
-		requests := rise(earlier.line.requests, d.line.requests)
-		t.answers, t.failures, t.observed = min(t.answers, requests), min(t.failures, requests), false
+	t := d.trafficSince(earlier, isWithin(provenFor, b.provenAt, now))
+	if b.readAt.IsZero() { // At the first reading, the servers' counters may include old traffic.
+		requests := counterIncrease(earlier.line.requests, d.line.requests)
+		t.answers = min(t.answers, requests)
+		t.failures = min(t.failures, requests)
+		t.observed = false
 	}
-	if pid == b.pid && b.details.condition() == working && d.condition() == unproven {
-		b.shakySince = now
+	if pid == b.pid && b.details.classifyServers() == working && d.classifyServers() == unproven {
+		b.checksFailingSince = now
 	}
 	b.size = fsm.DecaySize(b.size, now.Sub(b.readAt)) + float64(t.answers)
-	b.line, b.details, b.readAt, b.pid = d.line, d, now, pid
+	b.line, b.details = d.line, d
+	b.readAt = now
+	b.pid = pid
 	b.noteTraffic(t, now)
 	b.noteCondition(t, now)
 }
 
+// noteTraffic records the errors in t, and when the backend last answered, was proven to work and was used.
 func (b *backendHistory) noteTraffic(t traffic, now time.Time) {
-	b.failures.add(t.failures, now)
-	b.lastFailures.add(t.failures, now)
-	b.stall.add(t.answers, t.failures+t.broken, recent, now) // an error may take as long as `timeout server`
+	b.failures.addErrors(t.failures, now)
+	b.lastFailures.addErrors(t.failures, now)
+	b.stall.recordReading(t.answers, t.failures+t.broken, recentWindow, now) // an error may take as long as `timeout server`
 	if t.answers > 0 {
-		b.answeredAt, b.failures = now, errorSeries{}
+		b.answeredAt = now
+		b.failures = errorSeries{}
 	}
 	if t.answers > 0 || b.details.regular.proven || b.details.backup.proven {
 		b.provenAt = now
 	}
-	connected := b.line.open > 0 && b.line.usable() && t.quiet
-	if t.answers > 0 || connected || t.failures > 0 && b.lastFailures.several(provenFor, now) {
+	connected := b.line.open > 0 && b.line.hasUsableServer() && t.errorFree
+	if t.answers > 0 || connected || t.failures > 0 && b.lastFailures.hasEnoughWithin(provenFor, now) {
 		b.usedAt = now
 	}
 	if t.observed {
@@ -107,60 +113,63 @@ func (b *backendHistory) noteTraffic(t traffic, now time.Time) {
 	}
 }
 
-// noteCondition notes when the backend has lost its regular servers, and when it has got one back. A reload does not end an
-// outage: HAProxy then shows every server as up.
+// noteCondition notes when the backend has lost its regular servers, and when it has got a server back. A reload does not
+// end an outage: HAProxy then shows every server as up.
 func (b *backendHistory) noteCondition(t traffic, now time.Time) {
-	c := b.details.condition()
-	if c == working && !b.shakySince.IsZero() {
+	c := b.details.classifyServers()
+	if c == working && !b.checksFailingSince.IsZero() {
 		// Another balancer may have had one more failed check, and needs one interval to notice the recovery. The failure has
 		// lasted for an interval at least.
-		b.settledAt = now.Add(min(max(now.Sub(b.shakySince), fsm.BrokenAfter), maxSettle))
+		b.settledAt = now.Add(min(max(now.Sub(b.checksFailingSince), fsm.BrokenAfter), maxSettleTime))
 	}
 	if c != unproven {
-		b.shakySince = time.Time{}
+		b.checksFailingSince = time.Time{}
 	}
 	switch {
-	case c == working || c == unproven && t.answers > 0 && t.quiet:
-		if !b.outSince.IsZero() {
-			b.outSince, b.recoveredAt, b.settledAt = time.Time{}, now, now.Add(fsm.BrokenAfter)
-			b.failures, b.stall = errorSeries{}, stall{}
+	case c == working || c == unproven && t.answers > 0 && t.errorFree:
+		if !b.outageSince.IsZero() {
+			b.outageSince = time.Time{}
+			b.recoveredAt = now
+			b.settledAt = now.Add(fsm.BrokenAfter)
+			b.failures, b.stall = errorSeries{}, stallDetector{}
 		}
-	case c != unproven && (b.outSince.IsZero() || b.outShut != (c == shut)):
-		b.outSince, b.outShut = now, c == shut
+	case c != unproven && (b.outageSince.IsZero() || b.outageIntended != (c == shut)):
+		b.outageSince = now
+		b.outageIntended = c == shut
 	}
 }
 
-// current reports whether the last details still describe the servers that the process pid has.
-func (b *backendHistory) current(pid int) bool {
-	return !b.readAt.IsZero() && b.pid == pid && b.line.sameServers(b.details.line)
+// isCurrent reports whether the last details still describe the servers that the process pid has.
+func (b *backendHistory) isCurrent(pid int) bool {
+	return !b.readAt.IsZero() && b.pid == pid && b.line.hasSameServers(b.details.line)
 }
 
-// hasServers reports whether the backend has a server, even if that is down.
-func (b *backendHistory) hasServers() bool { return b.line.down || b.line.usable() }
+// hasServers reports whether the backend has a server, even if the server is down.
+func (b *backendHistory) hasServers() bool { return b.line.down || b.line.hasUsableServer() }
 
-// onBackup reports whether only backup servers are left.
-func (b *backendHistory) onBackup() bool {
+// isOnBackup reports whether only backup servers are left.
+func (b *backendHistory) isOnBackup() bool {
 	return b.details.regular.usable == 0 && b.details.backup.usable > 0
 }
 
-// longOut reports whether no regular server had worked for fsm.BrokenAfter at the last reading.
-func (b *backendHistory) longOut() bool {
-	return !b.outSince.IsZero() && b.readAt.Sub(b.outSince) >= fsm.BrokenAfter
+// hasLongOutage reports whether no regular server had worked for fsm.BrokenAfter at the last reading.
+func (b *backendHistory) hasLongOutage() bool {
+	return !b.outageSince.IsZero() && b.readAt.Sub(b.outageSince) >= fsm.BrokenAfter
 }
 
-// settled reports whether the last failure of its servers, if there was one, has been over for long enough.
-func (b *backendHistory) settled() bool { return !b.readAt.Before(b.settledAt) }
+// isSettled reports whether the backend's servers have been free of failures for long enough.
+func (b *backendHistory) isSettled() bool { return !b.readAt.Before(b.settledAt) }
 
-// state returns the state at the last reading.
-func (b *backendHistory) state() fsm.BackendState {
-	switch c := b.details.condition(); {
+// computeState returns the backend's state at the last reading.
+func (b *backendHistory) computeState() fsm.BackendState {
+	switch c := b.details.classifyServers(); {
 	case b.line.unpublished:
 		return fsm.BackendAbsent
-	case c == working && b.settled():
+	case c == working && b.isSettled():
 		return fsm.BackendWorks
 	case c == shut:
 		return fsm.BackendShut
-	case c == down && b.longOut() && !b.backupStandsIn():
+	case c == down && b.hasLongOutage() && !b.backupStandsIn():
 		return fsm.BackendBroken
 	}
 	return fsm.BackendUnknown
@@ -168,54 +177,56 @@ func (b *backendHistory) state() fsm.BackendState {
 
 // backupStandsIn reports whether backup servers have only just taken over, and do not merely send errors.
 func (b *backendHistory) backupStandsIn() bool {
-	onlyErrors := b.lastFailures.newest().After(b.outSince) && !b.answeredAt.After(b.outSince) || b.failing()
-	return b.onBackup() && b.readAt.Sub(b.outSince) < backupTime && !onlyErrors
+	onlyErrors := b.lastFailures.newestTime().After(b.outageSince) && !b.answeredAt.After(b.outageSince) || b.isFailing()
+	return b.isOnBackup() && b.readAt.Sub(b.outageSince) < maxBackupTime && !onlyErrors
 }
 
-// failing reports whether every request has failed for some seconds. While HAProxy takes a server for up, only further errors
-// show that the failure lasts.
-func (b *backendHistory) failing() bool {
+// isFailing reports whether every request has failed for some seconds. While HAProxy considers a server up, only further
+// errors show that the failure lasts.
+func (b *backendHistory) isFailing() bool {
 	end := b.failures.last
-	if !b.line.usable() {
+	if !b.line.hasUsableServer() {
 		end = b.readAt
 	}
-	return b.failures.lasts(end) || b.stall.stopped
+	return b.failures.isPersistent(end) || b.stall.stopped
 }
 
-// hasErrors reports whether several requests have failed recently, and the backend has not worked for some seconds since.
+// hasErrors reports whether several requests have failed recently, and the backend has not recovered since.
 func (b *backendHistory) hasErrors() bool {
-	failed := b.lastFailures.newest()
-	recovered := b.answeredAt.Sub(failed) >= fsm.BrokenAfter || !b.recoveredAt.Before(failed) && b.settled()
-	return b.hasServers() && (b.lastFailures.several(recent, b.readAt) && !recovered || b.stall.errors.count >= fewErrors)
+	failed := b.lastFailures.newestTime()
+	recovered := b.answeredAt.Sub(failed) >= fsm.BrokenAfter || !b.recoveredAt.Before(failed) && b.isSettled()
+	failedOften := b.lastFailures.hasEnoughWithin(recentWindow, b.readAt)
+	return b.hasServers() && (failedOften && !recovered || b.stall.errors.count >= minErrors)
 }
 
-// missed reports whether a client has got an error or a backup server in this outage, and recently.
-func (b *backendHistory) missed() bool {
-	failed := b.lastFailures.newest()
-	return !b.outSince.IsZero() && (!failed.Before(b.outSince) && within(recent, failed, b.readAt) ||
-		b.onBackup() && b.answeredAt.After(b.outSince) && within(recent, b.answeredAt, b.readAt))
+// isMissedByClients reports whether a client has recently got an error or a backup server during the current outage.
+func (b *backendHistory) isMissedByClients() bool {
+	failed := b.lastFailures.newestTime()
+	return !b.outageSince.IsZero() && (!failed.Before(b.outageSince) && isWithin(recentWindow, failed, b.readAt) ||
+		b.isOnBackup() && b.answeredAt.After(b.outageSince) && isWithin(recentWindow, b.answeredAt, b.readAt))
 }
 
-// sizeAt returns the size of the backend. It is at least 1 if a server has answered within provenFor.
+// sizeAt returns the backend's number of answers, decayed until now. It is at least 1 if a server has answered within
+// provenFor.
 func (b *backendHistory) sizeAt(now time.Time) int {
-	if !within(provenFor, b.answeredAt, now) {
+	if !isWithin(provenFor, b.answeredAt, now) {
 		return 0
 	}
 	return int(math.Ceil(fsm.DecaySize(b.size, now.Sub(b.readAt))))
 }
 
-// facts returns what the last reading has shown.
-func (b *backendHistory) facts(now time.Time) fsm.Backend {
+// collectFacts returns what the last reading has shown.
+func (b *backendHistory) collectFacts(now time.Time) fsm.Backend {
 	return fsm.Backend{
 		Name:     b.line.name,
-		State:    b.state(),
+		State:    b.computeState(),
 		Size:     b.sizeAt(now),
-		Used:     within(fsm.UsedFor, b.usedAt, now),
-		Proven:   within(provenFor, b.provenAt, now),
-		Backup:   b.onBackup() && b.longOut(),
-		Observed: within(recent, b.observedAt, now),
-		Missed:   b.missed(),
+		Used:     isWithin(fsm.UsedFor, b.usedAt, now),
+		Proven:   isWithin(provenFor, b.provenAt, now),
+		Backup:   b.isOnBackup() && b.hasLongOutage(),
+		Observed: isWithin(recentWindow, b.observedAt, now),
+		Missed:   b.isMissedByClients(),
 		Errors:   b.hasErrors(),
-		Failing:  b.failing(),
+		Failing:  b.isFailing(),
 	}
 }

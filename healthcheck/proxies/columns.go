@@ -8,7 +8,7 @@ import (
 // The columns of `show stat` that matter here. Their positions never change (management guide, section 9.1).
 const (
 	colName           = 0
-	colSessions       = 4 // open now
+	colSessions       = 4 // the sessions that are open now
 	colMaxSessions    = 6
 	colTotal          = 7 // of a backend: its requests or, in TCP mode, connections
 	colSent           = 9 // bytes
@@ -22,7 +22,7 @@ const (
 	colActive         = 19 // of a backend: how many regular servers it uses; of a server: 0 for a backup server
 	colBackups        = 20 // of a backend: how many backup servers it can use
 	colFailedChecks   = 21 // empty if the server has no check of its own
-	colUnchanged      = 23 // seconds since it went up or down
+	colUnchanged      = 23 // seconds since the status changed between up and down
 	colID             = 27
 	colTracked        = 31
 	colType           = 32
@@ -43,9 +43,9 @@ const (
 // columns are the first columns of a line. They point into the line, so that a large table causes little garbage.
 type columns [colDeniedSessions + 1][]byte
 
-// split fills c from a line, and reports whether the line has enough columns. A comma between quotes belongs to its column:
-// the description of a failed check may have one.
-func (c *columns) split(line []byte) bool {
+// splitLine fills c from a line, and reports whether the line has enough columns. A comma between quotes belongs to its
+// column, because the description of a failed check may contain commas.
+func (c *columns) splitLine(line []byte) bool {
 	n, start, quoted := 0, 0, false
 	for i, char := range line {
 		if char == '"' {
@@ -55,7 +55,8 @@ func (c *columns) split(line []byte) bool {
 			continue
 		}
 		c[n] = line[start:i]
-		n, start = n+1, i+1
+		n++
+		start = i + 1
 		if n == len(c) {
 			return true
 		}
@@ -63,8 +64,8 @@ func (c *columns) split(line []byte) bool {
 	return false
 }
 
-// number returns the number in a column; 0 if there is none.
-func (c *columns) number(column int) int {
+// parseNumber returns the number in a column; 0 if there is none.
+func (c *columns) parseNumber(column int) int {
 	if len(c[column]) == 0 {
 		return 0 // Atoi would allocate an error
 	}
@@ -72,8 +73,8 @@ func (c *columns) number(column int) int {
 	return n
 }
 
-func (c *columns) is(column int, text string) bool { return string(c[column]) == text }
+func (c *columns) hasValue(column int, text string) bool { return string(c[column]) == text }
 
-func (c *columns) contains(column int, text string) bool {
+func (c *columns) containsText(column int, text string) bool {
 	return bytes.Contains(c[column], []byte(text))
 }

@@ -1,8 +1,8 @@
 // Package proxies turns HAProxy's table of frontends, backends and servers (`show stat`) into facts about what clients get.
 //
-// The package only computes: it reads no clock and opens no socket. Its user repeats these steps:
+// The package only computes: it reads no clock and opens no socket. The caller repeats these steps:
 //
-//  1. [History.NextRequest] says which lines to ask HAProxy for, and when.
+//  1. [History.NextRequest] says which lines to request from HAProxy, and when.
 //  2. [Parse] reads the answer.
 //  3. [History.Update] compares the counters with the earlier ones.
 //  4. [History.Service] returns the facts. It does not say what follows from them: package fsm does.
@@ -10,9 +10,9 @@
 // # Large configurations
 //
 // HAProxy needs about 10 µs for each line, so a table of 20,000 servers takes a fifth of a second. Therefore a request has two
-// parts, each with a pace of its own. The overview has one line for each frontend and backend. The details have the servers of
-// some backends: always of those that clients use, and of the others in turn. A small configuration is read completely once a
-// second.
+// parts, each with its own interval. The overview has one line for each frontend and backend. The details have the servers of
+// some backends: the backends that clients use are always included, and the others take turns. A small configuration is read
+// completely once a second.
 //
 // All balancers read the backends in use equally often, and a backend is broken only at its second reading. So when the holder
 // calls a backend broken, each standby has read that backend since the failure began.

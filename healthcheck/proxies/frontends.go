@@ -8,33 +8,34 @@ import (
 
 // Frontends is the state of HAProxy's frontends.
 type Frontends struct {
-	Open, Shut []string // their names: those that accept connections, and the others
-	Full       string   // a limit that one of them has reached, in words; "" if none
+	Open, Shut []string // the names of the frontends that accept connections, and of the other frontends
+	Full       string   // describes a limit that a frontend has reached; "" if there is none
 	Denied     int      // connections and requests that rules of the configuration have refused
-	TCP        bool     // one passes connections on as they are
+	TCP        bool     // at least one frontend is in TCP mode
 
-	forwarded int // HTTP requests for which they have looked for a backend
+	forwarded int // HTTP requests for which the frontends have looked for a backend
 	errors    int // answers with a status of 5xx
 }
 
-// add adds the frontend in this line.
-func (f *Frontends) add(c *columns) {
+// addFrontend adds the frontend in this line.
+func (f *Frontends) addFrontend(c *columns) {
 	name := oneline.Clean(string(c[colName]))
-	f.Denied += c.number(colDeniedRequests) + c.number(colDeniedConns) + c.number(colDeniedSessions)
-	f.TCP = f.TCP || c.is(colMode, "tcp")
-	if c.is(colMode, "http") {
-		f.forwarded += c.number(colRequests) - c.number(colIntercepted) - c.number(colDeniedRequests) - c.number(colBadRequests)
-		f.errors += c.number(colAnswers5xx)
+	f.Denied += c.parseNumber(colDeniedRequests) + c.parseNumber(colDeniedConns) + c.parseNumber(colDeniedSessions)
+	f.TCP = f.TCP || c.hasValue(colMode, "tcp")
+	if c.hasValue(colMode, "http") {
+		f.forwarded += c.parseNumber(colRequests) - c.parseNumber(colIntercepted) -
+			c.parseNumber(colDeniedRequests) - c.parseNumber(colBadRequests)
+		f.errors += c.parseNumber(colAnswers5xx)
 	}
-	if !c.is(colStatus, "OPEN") && !c.is(colStatus, "FULL") {
+	if !c.hasValue(colStatus, "OPEN") && !c.hasValue(colStatus, "FULL") {
 		f.Shut = append(f.Shut, name)
 		return
 	}
 	f.Open = append(f.Open, name)
-	if used, limit := c.number(colSessions), c.number(colMaxSessions); limit > 0 && used >= limit {
+	if used, limit := c.parseNumber(colSessions), c.parseNumber(colMaxSessions); limit > 0 && used >= limit {
 		f.Full = fmt.Sprintf("frontend %s: %d of %d connections in use", name, used, limit)
 	}
-	if used, limit := c.number(colRate), c.number(colMaxRate); limit > 0 && used >= limit {
+	if used, limit := c.parseNumber(colRate), c.parseNumber(colMaxRate); limit > 0 && used >= limit {
 		f.Full = fmt.Sprintf("frontend %s: %d of %d sessions a second", name, used, limit)
 	}
 }

@@ -10,37 +10,38 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// What HAProxy spends on a request, as `make figures` measures it.
+// The processor time that HAProxy spends on a request, as `make figures` measures it.
 const (
-	proxyCost  = 15 * time.Microsecond // the line of a frontend or backend, or the heading of a table
+	proxyCost  = 15 * time.Microsecond // for the line of a frontend or backend, or the heading of a table
 	serverCost = 10 * time.Microsecond
-	searchCost = 120 * time.Nanosecond // each command passes all frontends and backends
+	searchCost = 120 * time.Nanosecond // for each frontend and backend, because each command iterates over them all
 )
 
 const (
 	// Interval is the shortest time between two readings. It is a little under a second, so that a check which runs five
 	// times a second reads every fifth time.
 	Interval = 950 * time.Millisecond
-	// share is the part of one core that HAProxy may spend on the table, and overviewShare the most that goes to the overview.
-	// With the checks of its life, that stays below 1 %.
-	share         = 0.005
-	overviewShare = 0.0025
+	// maxCPUShare is the part of one core that HAProxy may spend on the table, of which the overview may take
+	// maxOverviewShare. Together with the other queries of the health check, the load stays below 1 %.
+	maxCPUShare      = 0.005
+	maxOverviewShare = 0.0025
 	// spareCost is how much the details may cost in all if they include backends that no client uses. It is half as much if
 	// the overview takes its full share.
 	spareCost = 2 * time.Millisecond
-	// maxNews is how many backends with new requests are read after each overview, whatever that costs.
-	maxNews = 16
+	// maxNewlyUsed is how many backends with new requests are read after each overview, whatever the cost.
+	maxNewlyUsed = 16
 )
 
 // Request is one line of commands for the statistics socket.
 type Request struct {
 	Overview, Details bool
 
-	ids []int // of the backends whose servers it asks for
-	pid int   // of the process that has these IDs
+	ids []int // the IDs of the backends whose servers are requested
+	pid int   // the process in which these IDs are valid
 }
 
-// String returns the commands. Their numbers select a proxy, then frontends (1), backends (2) and servers (4), then all servers.
+// String returns the commands. Their numbers select a proxy, then frontends (1), backends (2) and servers (4), then all
+// servers.
 func (r Request) String() string {
 	var commands strings.Builder
 	commands.WriteString("show info")
@@ -53,49 +54,51 @@ func (r Request) String() string {
 	return commands.String()
 }
 
-// NextRequest returns what to ask the process pid now; due is false if nothing.
+// NextRequest returns the request to send to the process pid now. due is false if there is nothing to request yet.
 func (h *History) NextRequest(pid int, demand fsm.Demand, now time.Time) (r Request, due bool) {
 	if pid != h.pid {
 		return Request{Overview: true}, true
 	}
-	overviewCost := h.overviewCost()
-	overviewPause := pauseAfter(overviewCost, overviewShare)
-	detailsShare := share - overviewCost.Seconds()/overviewPause.Seconds()
+	overviewCost := h.estimateOverviewCost()
+	overviewInterval := intervalForCost(overviewCost, maxOverviewShare)
+	detailsShare := maxCPUShare - overviewCost.Seconds()/overviewInterval.Seconds()
 	r = Request{
-		Overview: now.Sub(h.overviewAt) >= overviewPause,
-		Details:  now.Sub(h.detailsAt) >= pauseAfter(h.detailsCost, detailsShare),
+		Overview: now.Sub(h.overviewAt) >= overviewInterval,
+		Details:  now.Sub(h.detailsAt) >= intervalForCost(h.detailsCost, detailsShare),
 		pid:      pid,
 	}
 	if r.Details {
-		for _, b := range h.toRead(demand, now) {
+		for _, b := range h.selectBackendsToRead(demand, now) {
 			r.ids = append(r.ids, b.line.id)
 		}
 	}
 	return r, r.Overview || r.Details
 }
 
-// pauseAfter returns the time between two requests of this cost, so that they take a share of one core.
-func pauseAfter(cost time.Duration, share float64) time.Duration {
+// intervalForCost returns the time between two requests of this cost, so that they take the given share of one core.
+func intervalForCost(cost time.Duration, share float64) time.Duration {
 	return max(Interval, time.Duration(float64(cost)/share))
 }
 
-// FrontendsPause returns the time between two requests for the frontends alone, if there are as many as in f.
+// FrontendsPause returns the interval between two requests for the frontends alone. It grows with the number of frontends
+// in f.
 func FrontendsPause(f Frontends) time.Duration {
-	return pauseAfter(time.Duration(len(f.Open)+len(f.Shut))*proxyCost, share/10)
+	return intervalForCost(time.Duration(len(f.Open)+len(f.Shut))*proxyCost, maxCPUShare/10)
 }
 
-// overviewCost returns what HAProxy spends on the overview.
-func (h *History) overviewCost() time.Duration { return time.Duration(h.proxies) * proxyCost }
+// estimateOverviewCost returns what HAProxy spends on the overview.
+func (h *History) estimateOverviewCost() time.Duration { return time.Duration(h.proxies) * proxyCost }
 
-// costOf returns what HAProxy spends on the details of b.
-func (h *History) costOf(b *backendHistory) time.Duration {
+// estimateDetailsCost returns what HAProxy spends on the details of b.
+func (h *History) estimateDetailsCost(b *backendHistory) time.Duration {
 	return 2*proxyCost + time.Duration(h.proxies)*searchCost + time.Duration(b.serverCount())*serverCost
 }
 
-// toRead returns the backends whose servers are to be read: those in use, those with new requests, and as many others as
-// cost little. There is at least one, so that a balancer without clients learns whether its servers work.
-func (h *History) toRead(demand fsm.Demand, now time.Time) []*backendHistory {
-	chosen, others := h.inUse(demand, now)
+// selectBackendsToRead returns the backends whose servers are to be read: the backends in use, the backends with new
+// requests, and as many others as spareCost allows. It selects at least one backend, so that a balancer without clients
+// learns whether its servers work.
+func (h *History) selectBackendsToRead(demand fsm.Demand, now time.Time) []*backendHistory {
+	chosen, others := h.partitionByUse(demand, now)
 	slices.SortStableFunc(others, func(a, b *backendHistory) int {
 		return cmp.Or(
 			b.unreadFailures()-a.unreadFailures(),
@@ -105,17 +108,17 @@ func (h *History) toRead(demand fsm.Demand, now time.Time) []*backendHistory {
 		)
 	})
 	cost, limit := time.Duration(0), spareCost
-	if pauseAfter(h.overviewCost(), overviewShare) > Interval {
+	if intervalForCost(h.estimateOverviewCost(), maxOverviewShare) > Interval {
 		limit /= 2
 	}
 	for _, b := range chosen {
-		cost += h.costOf(b)
+		cost += h.estimateDetailsCost(b)
 	}
 	for i, b := range others {
-		news := h.newsDue && i < maxNews && b.unreadRequests() > 0
-		if news || len(chosen) == 0 || cost+h.costOf(b) <= limit {
+		newlyUsed := h.overviewIsNewer && i < maxNewlyUsed && b.unreadRequests() > 0
+		if newlyUsed || len(chosen) == 0 || cost+h.estimateDetailsCost(b) <= limit {
 			chosen = append(chosen, b)
-			cost += h.costOf(b)
+			cost += h.estimateDetailsCost(b)
 		}
 	}
 	return chosen
@@ -124,7 +127,7 @@ func (h *History) toRead(demand fsm.Demand, now time.Time) []*backendHistory {
 // unreadRequests returns how many requests the overview has shown since the last details.
 func (b *backendHistory) unreadRequests() int {
 	if b.line.requests < b.details.line.requests {
-		return b.line.requests // a new process
+		return b.line.requests // a new process has reset the counter
 	}
 	return b.line.requests - b.details.line.requests
 }
@@ -134,7 +137,7 @@ func (b *backendHistory) unreadFailures() int {
 	if !b.hasServers() && b.provenAt.IsZero() {
 		return 0
 	}
-	return min(rise(b.details.line.failures, b.line.failures), b.unreadRequests())
+	return min(counterIncrease(b.details.line.failures, b.line.failures), b.unreadRequests())
 }
 
 // serverCount returns how many servers the backend has, as far as is known.

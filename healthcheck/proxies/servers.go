@@ -12,17 +12,17 @@ const (
 	MaxServers  = 25000
 )
 
-// Servers sums up the servers of all backends. Members of all builds understand what follows from it: a balancer without a
-// working server lowers its own priority.
+// Servers sums up the servers of all backends. The summary has an effect that members of all builds understand: a balancer
+// without a working server lowers its own priority.
 type Servers struct {
-	Known    bool // false in the zero value: HAProxy has not listed them
+	Known    bool // HAProxy has listed the servers
 	Backends int
 	Count    int
-	Up       bool // one can be used
-	Proven   bool // one that matters has passed its latest check, and its backend has not just been down
+	Up       bool // at least one server can be used
+	Proven   bool // a relevant server has passed its latest check, and its backend has not just been down
 	Complete bool // each backend that has servers works
-	// CheckedDown says that no backend with checks has a server left. Servers without a check say nothing against that,
-	// unless clients use only those.
+	// CheckedDown says that no backend with checks has a server left. Servers without a check are ignored, unless clients
+	// use only unchecked backends.
 	CheckedDown bool
 }
 
@@ -43,33 +43,35 @@ func (h *History) Servers(demand fsm.Demand, now time.Time) Servers {
 		if !b.hasServers() {
 			continue
 		}
-		read, d := b.current(h.pid), b.details
+		read, d := b.isCurrent(h.pid), b.details
 		checked := b.pid == h.pid && (d.regular.checked || d.backup.checked)
-		proven := read && b.settled() && (d.regular.passed || b.onBackup() && d.backup.passed)
+		proven := read && b.isSettled() && (d.regular.passed || b.isOnBackup() && d.backup.passed)
 		s.Count += max(b.serverCount(), 1)
-		s.Up, s.Proven = s.Up || b.line.usable(), s.Proven || proven
-		s.Complete = s.Complete && b.line.usable() && (!read || d.regular.passed)
+		s.Up = s.Up || b.line.hasUsableServer()
+		s.Proven = s.Proven || proven
+		s.Complete = s.Complete && b.line.hasUsableServer() && (!read || d.regular.passed)
 		anyChecked = anyChecked || checked
-		checkedUp = checkedUp || b.line.usable() && (checked || !read)
+		checkedUp = checkedUp || b.line.hasUsableServer() && (checked || !read)
 		checkedProven = checkedProven || checked && proven
 	}
 	s.Complete = s.Complete && s.Count > 0
 	if anyChecked && !checkedProven && !h.clientsUseOnlyUnchecked(demand, now) {
-		s.CheckedDown, s.Proven = !checkedUp, false
+		s.CheckedDown = !checkedUp
+		s.Proven = false
 	}
 	return s
 }
 
-// clientsUseOnlyUnchecked reports whether clients use backends, and none of these has checks.
+// clientsUseOnlyUnchecked reports whether clients use backends, and none of these backends has checks.
 func (h *History) clientsUseOnlyUnchecked(demand fsm.Demand, now time.Time) bool {
 	used := false
 	for _, b := range h.backends {
 		usage, _ := demand.Find(b.line.name)
-		usedHere := within(provenFor, b.usedAt, now) && within(provenFor, b.provenAt, now)
+		usedHere := isWithin(provenFor, b.usedAt, now) && isWithin(provenFor, b.provenAt, now)
 		if usage.Size == 0 && !usedHere {
 			continue
 		}
-		if b.details.regular.checked || b.details.backup.checked || !b.line.usable() {
+		if b.details.regular.checked || b.details.backup.checked || !b.line.hasUsableServer() {
 			return false
 		}
 		used = true

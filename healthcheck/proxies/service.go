@@ -7,20 +7,21 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// A balancer reports on the backends of the demand, and on some others.
+// A balancer reports on the backends of the demand, and on a limited number of other backends.
 const (
-	maxFailing = 32 // their requests fail, so they may have to enter the demand
-	maxBusy    = 16 // the busiest, for the same reason
-	maxOut     = 16 // they have no working server, and no clients
+	maxFailing    = 32 // backends whose requests fail, because they may have to enter the demand
+	maxBusy       = 16 // the busiest backends, for the same reason
+	maxUnusedDown = 16 // backends that have no working server, and no clients
 )
 
-// inUse returns the backends that are read each time: those of the demand, and others that clients use here.
-func (h *History) inUse(demand fsm.Demand, now time.Time) (used, others []*backendHistory) {
+// partitionByUse separates the backends that are read each time from the others. A backend is read each time if it is in
+// the demand, or if clients use it on this balancer.
+func (h *History) partitionByUse(demand fsm.Demand, now time.Time) (used, others []*backendHistory) {
 	chosen := map[*backendHistory]bool{}
 	for _, u := range demand.Backends {
 		chosen[h.byName[u.Name]] = true
 	}
-	choose := func(most int, wanted func(*backendHistory) bool) {
+	choose := func(limit int, wanted func(*backendHistory) bool) {
 		var found []*backendHistory
 		for _, b := range h.backends {
 			if !chosen[b] && wanted(b) {
@@ -28,12 +29,12 @@ func (h *History) inUse(demand fsm.Demand, now time.Time) (used, others []*backe
 			}
 		}
 		slices.SortStableFunc(found, func(a, b *backendHistory) int { return int(b.size) - int(a.size) })
-		for _, b := range found[:min(len(found), most)] {
+		for _, b := range found[:min(len(found), limit)] {
 			chosen[b] = true
 		}
 	}
 	choose(maxFailing, func(b *backendHistory) bool { return b.failures.count+b.stall.errors.count > 0 || b.hasErrors() })
-	choose(maxBusy, func(b *backendHistory) bool { return within(fsm.UsedFor, b.usedAt, now) })
+	choose(maxBusy, func(b *backendHistory) bool { return isWithin(fsm.UsedFor, b.usedAt, now) })
 	for _, b := range h.backends {
 		if chosen[b] {
 			used = append(used, b)
@@ -44,19 +45,19 @@ func (h *History) inUse(demand fsm.Demand, now time.Time) (used, others []*backe
 	return used, others
 }
 
-// Service returns the facts about the backends. The caller adds those about the ports, the process and the monitor URL.
+// Service returns the facts about the backends. The caller adds the facts about the ports, the process and the monitor URL.
 func (h *History) Service(demand fsm.Demand, now time.Time) fsm.Service {
 	s := fsm.Service{Stopped: h.stall.stopped, Empty: h.pid != 0 && !slices.ContainsFunc(h.backends, (*backendHistory).hasServers)}
-	used, others := h.inUse(demand, now)
+	used, others := h.partitionByUse(demand, now)
 	for _, b := range used {
-		facts := b.facts(now)
-		if !b.current(h.pid) || b.readAt.Before(h.detailsAt) {
+		facts := b.collectFacts(now)
+		if !b.isCurrent(h.pid) || b.readAt.Before(h.detailsAt) {
 			facts.State = fsm.BackendUnknown
 		}
 		s.Backends = append(s.Backends, facts)
 	}
 	for _, b := range others {
-		if len(s.Backends) < len(used)+maxOut && b.current(h.pid) && b.hasServers() && b.state() != fsm.BackendWorks {
+		if len(s.Backends) < len(used)+maxUnusedDown && b.isCurrent(h.pid) && b.hasServers() && b.computeState() != fsm.BackendWorks {
 			s.Backends = append(s.Backends, h.factsOfUnused(b, now))
 		}
 	}
@@ -68,17 +69,18 @@ func (h *History) Service(demand fsm.Demand, now time.Time) fsm.Service {
 	return s
 }
 
-// factsOfUnused returns the facts about a backend that is read only now and then. Whether it is still down, the overview says.
+// factsOfUnused returns the facts about a backend whose servers are read only occasionally. The overview shows whether the
+// backend is still down.
 func (h *History) factsOfUnused(b *backendHistory, now time.Time) fsm.Backend {
-	facts := b.facts(now)
-	if facts.State == fsm.BackendUnknown && b.readAt.Before(h.detailsAt) && b.longDown() {
+	facts := b.collectFacts(now)
+	if facts.State == fsm.BackendUnknown && b.readAt.Before(h.detailsAt) && b.isLongDown() {
 		facts.State = fsm.BackendBroken
 	}
 	return facts
 }
 
-// longDown reports whether the backend's own line shows that it has been down for fsm.BrokenAfter.
-func (b *backendHistory) longDown() bool {
+// isLongDown reports whether the backend's own line shows that it has been down for fsm.BrokenAfter.
+func (b *backendHistory) isLongDown() bool {
 	return b.line.down && time.Duration(b.line.unchanged)*time.Second > fsm.BrokenAfter
 }
 
@@ -87,7 +89,7 @@ func (b *backendHistory) longDown() bool {
 func (h *History) Missing() []string {
 	var names []string
 	for _, b := range h.backends {
-		if b.hasServers() && (b.longDown() || b.longOut() && (b.current(h.pid) || b.pid != h.pid)) {
+		if b.hasServers() && (b.isLongDown() || b.hasLongOutage() && (b.isCurrent(h.pid) || b.pid != h.pid)) {
 			names = append(names, b.line.name)
 		}
 	}

@@ -17,35 +17,35 @@ const maxName = 64
 
 // Table is HAProxy's answer to a Request.
 type Table struct {
-	PID       int // of the process that has answered; 0 if the answer has no `show info`
+	PID       int // the process that has answered; 0 if the answer has no `show info`
 	Frontends Frontends
 
 	overview []backendLine
 	details  []backendDetails
 }
 
-// backendLine is the line of a backend itself.
+// backendLine holds the values of a backend's own line in the table, without the lines of its servers.
 type backendLine struct {
 	name        string
 	id          int
 	tcp         bool
-	internal    bool // HAProxy uses it for logs or a SPOE agent
-	unpublished bool // no rule sends clients there
-	down        bool // it has servers, and can use none of them
+	internal    bool // HAProxy uses the backend for logs or a SPOE agent
+	unpublished bool // no rule sends clients to the backend
+	down        bool // the backend has servers, and can use none of them
 	unchanged   int  // seconds since down has changed
 	active      int  // regular servers that it can use
 	backups     int  // backup servers that it can use
-	open        int  // connections now
+	open        int  // connections that are open now
 
-	// These count since the process started.
+	// These counters run since the process started.
 	requests, failures, brokenAnswers, retries int
 }
 
-// usable reports whether HAProxy has a server for the next request.
-func (l backendLine) usable() bool { return l.active+l.backups > 0 }
+// hasUsableServer reports whether HAProxy has a server for the next request.
+func (l backendLine) hasUsableServer() bool { return l.active+l.backups > 0 }
 
-// sameServers reports whether as many servers can be used as in the other line.
-func (l backendLine) sameServers(other backendLine) bool {
+// hasSameServers reports whether as many servers can be used as in the other line.
+func (l backendLine) hasSameServers(other backendLine) bool {
 	return l.active == other.active && l.backups == other.backups && l.down == other.down && l.unpublished == other.unpublished
 }
 
@@ -59,13 +59,13 @@ type backendDetails struct {
 type serverGroup struct {
 	count   int
 	usable  int
-	shut    int  // on purpose: in maintenance, draining, or with the weight 0
-	checked bool // one has a check, or tracks one
-	passed  bool // one can be used, and has passed its latest check if it has one
-	proven  bool // one has passed its latest check
-	rising  bool // one is down, but has passed its latest check
+	shut    int  // servers taken out on purpose: in maintenance, draining, or with the weight 0
+	checked bool // a server has a check, or tracks the check of another server
+	passed  bool // a server can be used, and has passed its latest check or has no check
+	proven  bool // a server has passed its latest check
+	rising  bool // a server is down, but has passed its latest check
 
-	// These count since the process started. In TCP mode, answers are bytes.
+	// These counters run since the process started. In TCP mode, answers are bytes.
 	answers, answers5xx, observed int
 }
 
@@ -85,28 +85,28 @@ func Parse(answer io.Reader, withOverview bool) (Table, error) {
 			tables++
 			continue
 		}
-		if !c.split(line) {
+		if !c.splitLine(line) {
 			continue
 		}
 		switch {
-		case c.is(colType, "0"):
-			t.Frontends.add(&c)
-		case c.is(colType, "1") && withOverview && tables == 1:
+		case c.hasValue(colType, "0"):
+			t.Frontends.addFrontend(&c)
+		case c.hasValue(colType, "1") && withOverview && tables == 1:
 			t.overview = append(t.overview, parseBackend(&c))
-		case c.is(colType, "1"):
-			t.details = append(t.details, next.complete(parseBackend(&c)))
+		case c.hasValue(colType, "1"):
+			t.details = append(t.details, next.withLine(parseBackend(&c)))
 			next = backendDetails{}
-		case c.is(colType, "2") && c.is(colActive, "0"):
-			next.backup.add(&c)
-		case c.is(colType, "2"):
-			next.regular.add(&c)
+		case c.hasValue(colType, "2") && c.hasValue(colActive, "0"):
+			next.backup.addServer(&c)
+		case c.hasValue(colType, "2"):
+			next.regular.addServer(&c)
 		}
 	}
 	return t, lines.Err()
 }
 
-// complete returns d with the line of its backend. Backup servers without regular ones count as regular.
-func (d backendDetails) complete(line backendLine) backendDetails {
+// withLine returns d with the line of its backend. If the backend has only backup servers, they count as regular servers.
+func (d backendDetails) withLine(line backendLine) backendDetails {
 	d.line = line
 	if d.regular.count == 0 {
 		d.regular, d.backup = d.backup, serverGroup{}
@@ -116,25 +116,26 @@ func (d backendDetails) complete(line backendLine) backendDetails {
 
 func parseBackend(c *columns) backendLine {
 	return backendLine{
-		name:          shorten(c[colName]),
-		id:            c.number(colID),
-		tcp:           c.is(colMode, "tcp"),
-		internal:      !c.is(colMode, "tcp") && !c.is(colMode, "http"),
-		unpublished:   c.contains(colStatus, "UNPUB"),
-		down:          c.contains(colStatus, "DOWN"),
-		unchanged:     c.number(colUnchanged),
-		active:        c.number(colActive),
-		backups:       c.number(colBackups),
-		open:          c.number(colSessions),
-		requests:      c.number(colTotal),
-		failures:      c.number(colFailures),
-		brokenAnswers: c.number(colBrokenAnswers),
-		retries:       c.number(colRetries),
+		name:          shortenName(c[colName]),
+		id:            c.parseNumber(colID),
+		tcp:           c.hasValue(colMode, "tcp"),
+		internal:      !c.hasValue(colMode, "tcp") && !c.hasValue(colMode, "http"),
+		unpublished:   c.containsText(colStatus, "UNPUB"),
+		down:          c.containsText(colStatus, "DOWN"),
+		unchanged:     c.parseNumber(colUnchanged),
+		active:        c.parseNumber(colActive),
+		backups:       c.parseNumber(colBackups),
+		open:          c.parseNumber(colSessions),
+		requests:      c.parseNumber(colTotal),
+		failures:      c.parseNumber(colFailures),
+		brokenAnswers: c.parseNumber(colBrokenAnswers),
+		retries:       c.parseNumber(colRetries),
 	}
 }
 
-// shorten returns a printable name of at most maxName bytes. A longer one ends with a checksum, so that names stay different.
-func shorten(name []byte) string {
+// shortenName returns a printable name of at most maxName bytes. A name that was cut ends with a checksum, so that names
+// stay distinct.
+func shortenName(name []byte) string {
 	text := oneline.Clean(string(name))
 	if len(text) <= maxName {
 		return text
@@ -143,33 +144,34 @@ func shorten(name []byte) string {
 	return strings.ToValidUTF8(text[:maxName-len(end)], "") + end
 }
 
-// add adds the server in this line. After its start, HAProxy shows a server as "UP 1/3" until the first check has ended.
-func (g *serverGroup) add(c *columns) {
+// addServer adds the server in this line. After its start, HAProxy shows a server as "UP 1/3" until the first check has
+// ended.
+func (g *serverGroup) addServer(c *columns) {
 	status, ownCheck := c[colStatus], len(c[colFailedChecks]) > 0
-	unchecked := c.is(colStatus, "no check")
+	unchecked := c.hasValue(colStatus, "no check")
 	up := unchecked || bytes.HasPrefix(status, []byte("UP"))
-	usable := up && !c.is(colWeight, "0")
-	proven := usable && c.is(colStatus, "UP") && (!ownCheck || c.contains(colCheck, "OK"))
-	maintenance := c.contains(colStatus, "MAINT") && !c.contains(colStatus, "resolution")
+	usable := up && !c.hasValue(colWeight, "0")
+	proven := usable && c.hasValue(colStatus, "UP") && (!ownCheck || c.containsText(colCheck, "OK"))
+	maintenance := c.containsText(colStatus, "MAINT") && !c.containsText(colStatus, "resolution")
 
 	g.count++
 	if usable {
 		g.usable++
 	}
-	if maintenance || c.contains(colStatus, "DRAIN") || c.contains(colStatus, "NOLB") || up && !usable {
+	if maintenance || c.containsText(colStatus, "DRAIN") || c.containsText(colStatus, "NOLB") || up && !usable {
 		g.shut++
 	}
 	g.checked = g.checked || ownCheck || len(c[colTracked]) > 0
 	g.passed = g.passed || proven || usable && unchecked
 	g.proven = g.proven || proven
-	g.rising = g.rising || bytes.HasPrefix(status, []byte("DOWN ")) && c.contains(colStatus, "/")
+	g.rising = g.rising || bytes.HasPrefix(status, []byte("DOWN ")) && c.containsText(colStatus, "/")
 
-	g.observed += c.number(colObserved)
-	g.answers5xx += c.number(colAnswers5xx)
+	g.observed += c.parseNumber(colObserved)
+	g.answers5xx += c.parseNumber(colAnswers5xx)
 	if len(c[colAnswers1xx]) == 0 {
-		g.answers += c.number(colSent)
+		g.answers += c.parseNumber(colSent)
 	}
 	for column := colAnswers1xx; column <= colOtherAnswers; column++ {
-		g.answers += c.number(column)
+		g.answers += c.parseNumber(column)
 	}
 }

@@ -58,7 +58,7 @@ func TestConditionOfServers(t *testing.T) {
 	dead := server("DOWN", "L4CON")
 	for name, tc := range map[string]struct {
 		servers string
-		want    condition
+		want    serverCondition
 	}{
 		"none":                            {"", down},
 		"up and passed":                   {server("UP", "L7OK"), working},
@@ -83,7 +83,7 @@ func TestConditionOfServers(t *testing.T) {
 		"only a backup server is left":    {dead + server("UP", "L4OK", colActive, 0), down},
 		"it has only backup servers":      {server("UP", "L4OK", colActive, 0), working},
 	} {
-		if got := parse(t, tc.servers+row(map[int]any{colType: 1})).details[0].condition(); got != tc.want {
+		if got := parse(t, tc.servers+row(map[int]any{colType: 1})).details[0].classifyServers(); got != tc.want {
 			t.Errorf("%s: %v, want %v", name, got, tc.want)
 		}
 	}
@@ -91,7 +91,7 @@ func TestConditionOfServers(t *testing.T) {
 
 func TestLongNamesStayDifferent(t *testing.T) {
 	long := strings.Repeat("n", 100)
-	if a, b := shorten([]byte(long+"a")), shorten([]byte(long+"b")); a == b || len(a) != maxName {
+	if a, b := shortenName([]byte(long+"a")), shortenName([]byte(long+"b")); a == b || len(a) != maxName {
 		t.Errorf("%s and %s", a, b)
 	}
 }
@@ -114,7 +114,7 @@ func TestTrafficInTCPMode(t *testing.T) {
 		"HAProxy tries again":              {reading(3, 0, 2, 0), true, 0},
 		"all have failed":                  {reading(3, 3, 9, 0), true, 0},
 	} {
-		if got := tc.now.since(backendDetails{}, tc.proven).answers; got != tc.want {
+		if got := tc.now.trafficSince(backendDetails{}, tc.proven).answers; got != tc.want {
 			t.Errorf("%s: %d answers, want %d", name, got, tc.want)
 		}
 	}
@@ -134,7 +134,7 @@ func TestNamesStayText(t *testing.T) {
 		var c columns
 		c[colName] = []byte(name)
 		var f Frontends
-		f.add(&c)
+		f.addFrontend(&c)
 		for _, got := range append(f.Shut, parseBackend(&c).name) {
 			if got != oneline.Clean(got) {
 				t.Errorf("%q", got)
