@@ -10,10 +10,10 @@ import (
 	"github.com/buoy-lb/buoy/internal/proc"
 )
 
-// Activity tells a process that hangs from one that is busy.
+// Activity is what the threads of a process do. It distinguishes a hung process from a busy process.
 type Activity struct {
-	Running bool   // a thread uses a processor, or waits for one or for the disk
-	Ran     uint64 // the nanoseconds that all threads have spent with that
+	Running bool   // a thread runs, or waits for a processor or the disk
+	Ran     uint64 // the nanoseconds that all threads have spent running or waiting for a processor
 }
 
 // ReadActivity returns the activity of the process pid so far. If the process has ended, the error is fs.ErrNotExist. Any
@@ -27,10 +27,11 @@ func ReadActivity(pid int) (a Activity, err error) {
 			continue // this thread has ended
 		}
 		var used, waited uint64
-		if _, scan := fmt.Sscan(string(text), &used, &waited); scan != nil {
-			return a, errors.Join(err, scan)
+		if _, scanErr := fmt.Sscan(string(text), &used, &waited); scanErr != nil {
+			return a, errors.Join(err, scanErr)
 		}
-		a.Running, a.Ran = a.Running || running, a.Ran+used+waited
+		a.Running = a.Running || running
+		a.Ran += used + waited
 	}
 	switch {
 	case threads != nil:

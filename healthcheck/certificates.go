@@ -8,33 +8,33 @@ import (
 	"time"
 )
 
-// QueryPID returns the process ID of the HAProxy with this statistics socket; 0 if it does not answer. tcp says that it has a
-// frontend in TCP mode.
+// QueryPID returns the process ID of the HAProxy with this statistics socket, or 0 if the socket does not answer. tcp
+// reports whether HAProxy has a frontend in TCP mode.
 func QueryPID(ctx context.Context, socket string) (id int, tcp bool) {
-	in, _ := askInfo(ctx, socket, showFrontends)
+	in, _ := queryInfo(ctx, socket, showFrontends)
 	return in.pid, in.frontends.TCP
 }
 
-const timeInCertificate = "Jan _2 15:04:05 2006 MST"
+const certificateTimeLayout = "Jan _2 15:04:05 2006 MST"
 
-// inCommand escapes a path for the statistics socket.
-var inCommand = strings.NewReplacer(`\`, `\\`, " ", `\ `, ";", `\;`)
+// commandEscaper escapes a path for the statistics socket.
+var commandEscaper = strings.NewReplacer(`\`, `\\`, " ", `\ `, ";", `\;`)
 
 // Certificates returns the certificates that HAProxy uses, by file, with their names and times only. It returns nil if the
 // statistics socket does not show them: that needs level operator.
 func Certificates(ctx context.Context, socket string) map[string]*x509.Certificate {
-	list, err := ask(ctx, socket, "show ssl cert")
+	list, err := querySocket(ctx, socket, "show ssl cert")
 	_, files, shown := strings.Cut(list, "# filename\n")
 	if err != nil || !shown {
 		return nil
 	}
 	var commands []string
 	for file := range strings.Lines(strings.TrimSpace(files)) {
-		commands = append(commands, "show ssl cert "+inCommand.Replace(strings.TrimSpace(file)))
+		commands = append(commands, "show ssl cert "+commandEscaper.Replace(strings.TrimSpace(file)))
 	}
 	all := map[string]*x509.Certificate{}
-	for some := range slices.Chunk(commands, 20) { // HAProxy reads at most 16 KiB in a line
-		reply, err := ask(ctx, socket, strings.Join(some, ";"))
+	for batch := range slices.Chunk(commands, 20) { // HAProxy reads at most 16 KiB in a line
+		reply, err := querySocket(ctx, socket, strings.Join(batch, ";"))
 		if err != nil {
 			return nil
 		}
@@ -59,8 +59,8 @@ func parseCertificate(text string) (file string, c *x509.Certificate) {
 		return "", nil
 	}
 	c = new(x509.Certificate)
-	c.NotBefore, _ = time.Parse(timeInCertificate, values["notBefore"])
-	c.NotAfter, _ = time.Parse(timeInCertificate, values["notAfter"])
+	c.NotBefore, _ = time.Parse(certificateTimeLayout, values["notBefore"])
+	c.NotAfter, _ = time.Parse(certificateTimeLayout, values["notAfter"])
 	for name := range strings.SplitSeq(values["Subject Alternative Name"], ", ") {
 		if site, ok := strings.CutPrefix(name, "DNS:"); ok {
 			c.DNSNames = append(c.DNSNames, site)

@@ -14,9 +14,9 @@ import (
 // its backends.
 const SoftDelay = fsm.BrokenAfter
 
-// unservedDelay is how long a balancer must have had no usable server until clients certainly get errors. One that
-// starts with all servers down needs two seconds for their first checks.
-const unservedDelay = 3 * time.Second
+// allServersDownDelay is how long a balancer must have had no usable server before it is certain that clients get errors. A
+// HAProxy that starts with all servers down needs two seconds for their first checks.
+const allServersDownDelay = 3 * time.Second
 
 const maxOutput = 256 // bytes
 
@@ -26,8 +26,8 @@ type State int
 // The states of a Result.
 const (
 	HardFailure State = iota // this node cannot serve
-	SoftFailure              // it serves, but something is wrong; never ineligible
-	Healthy                  // it serves
+	SoftFailure              // this node serves, but something is wrong; it stays eligible
+	Healthy                  // this node serves
 )
 
 // Result is the result of one run of a check.
@@ -44,36 +44,37 @@ type Result struct {
 	// Certain is set if a hard failure needs no confirmation: the check then fails at once instead of after Fall results.
 	Certain bool
 
-	// Doubtful is set if a hard failure does not count, because the machine may only be busy.
+	// Doubtful is set if a hard failure does not count, because the machine may only be busy or HAProxy may be reloading.
 	Doubtful bool
 
 	// EndedAt is when the process ended, if that was observed.
 	EndedAt time.Time
 
-	// Unit is the systemd service that this process belonged to; "" if there is none.
+	// Unit is the systemd service to which the ended process belonged, or "" if there is none.
 	Unit string
 
 	// Process is the ID of the balancer's process that serves clients; 0 if it is not known.
 	Process int
 
-	// Weight is added to the priority when a soft condition has lasted SoftDelay. Zero: it only causes a warning.
+	// Weight is added to the priority when a soft condition has lasted SoftDelay. With zero, the condition only causes a
+	// warning.
 	Weight int
 
 	// NoServer says that the balancer has servers, and that none has passed its latest check.
 	NoServer bool
 
-	// Missing are the first backends that have had no working server for SoftDelay. MissingTotal counts them all.
+	// Missing names the first of the backends that have had no working server for SoftDelay. MissingTotal counts them all.
 	Missing      []string
 	MissingTotal int
 
 	// Service is what HAProxy does for clients; nil for other kinds. The Monitor adds what depends on earlier results.
 	Service *fsm.Service
 
-	// RetryAfter is the time until the next run, if the check has not failed yet. Zero: the next tick.
+	// RetryAfter is the time until the next run, if the check has not failed yet. Zero means the next regular run.
 	RetryAfter time.Duration
 }
 
-// A Checker runs one check. Its context has a deadline, and Check returns soon after the end of that. It is not called
+// A Checker runs one check. Its context has a deadline, and Check returns soon after the deadline. It is not called
 // concurrently. If the Checker also has
 //
 //	Events() <-chan struct{}
@@ -83,16 +84,17 @@ type Checker interface {
 	Check(ctx context.Context) Result
 }
 
-// confirmation is the part of a Checker that asks for the next run at once after a first failure. Further runs follow at
-// the interval, so that a higher Fall still bridges the restart of a service.
+// confirmation is the part of a Checker that requests the next run at once after a first failure. Further runs follow at
+// the interval, so that a higher Fall still tolerates the restart of a service.
 type confirmation struct {
 	failed bool // the last result was a hard failure
 }
 
-func (c *confirmation) confirm(r Result) Result {
+// retryFirstFailure returns r, with RetryAfter set if r is the first hard failure of a series.
+func (c *confirmation) retryFirstFailure(r Result) Result {
 	failed := r.State == HardFailure
 	if failed && !c.failed {
-		r.RetryAfter = confirmPause
+		r.RetryAfter = confirmDelay
 	}
 	c.failed = failed
 	return r
@@ -111,7 +113,7 @@ type Spec struct {
 	Weight int
 
 	Reverse  bool // the check should fail; weights change their sign
-	InitFail bool // it fails at the start until Rise healthy results
+	InitFail bool // the check fails at the start, until it has had Rise healthy results
 
 	Checker Checker
 }
@@ -129,30 +131,32 @@ type Status struct {
 	Warn bool // a soft condition has lasted SoftDelay, with or without a weight
 
 	NoServer       bool // the latest Result has found no server that is known to work
-	AllServersDown bool // clients get errors: for unservedDelay, the balancer has had no usable server
+	AllServersDown bool // clients get errors: the balancer has had no usable server for allServersDownDelay
 
-	Missing      []string     // as in the latest Result
-	MissingTotal int          // likewise
-	Service      *fsm.Service // likewise; nil if the check does not ask HAProxy, or should fail
+	// Missing, MissingTotal and Service are those of the latest Result. Service is nil if the check does not query HAProxy,
+	// or has Reverse set.
+	Missing      []string
+	MissingTotal int
+	Service      *fsm.Service
 
-	Weight  int           // the check adds it to the priority now
+	Weight  int           // what the check adds to the priority now
 	Output  string        // of the latest run
 	Cause   string        // why a check of HAProxy fails or warns, as one of fsm's causes; otherwise ""
-	Process int           // of the latest run that knew it
+	Process int           // the process ID from the latest run that found it
 	Since   time.Time     // when this status began; zero before the first result
 	Unit    string        // the systemd service whose process has ended and so caused this status; "" otherwise
 	Detect  time.Duration // from the event, or from the last result of the former status, until the change was detected
 }
 
-// Equal reports whether two statuses are the same except for what may differ after each run: NoServer, Unserved, Service,
-// MissingTotal, Output, Cause, Process, Unit and Detect.
+// Equal reports whether two statuses are the same except for what may differ after each run: NoServer, AllServersDown,
+// Service, MissingTotal, Output, Cause, Process, Unit and Detect.
 func (s Status) Equal(o Status) bool {
 	return s.Name == o.Name && s.Known == o.Known && s.OK == o.OK && s.Fault == o.Fault && s.Warn == o.Warn &&
 		s.Weight == o.Weight && s.Since.Equal(o.Since) && slices.Equal(s.Missing, o.Missing)
 }
 
-// oneLine returns the first line of s that is not blank, without control characters and cut to maxOutput bytes.
-func oneLine(s string) string {
+// formatOneLine returns the first line of s that is not blank, without control characters and cut to maxOutput bytes.
+func formatOneLine(s string) string {
 	s, _, _ = strings.Cut(strings.TrimSpace(s), "\n")
 	s = strings.TrimSpace(strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {

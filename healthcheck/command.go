@@ -41,7 +41,7 @@ func (c *Command) Check(ctx context.Context) Result {
 	if err != nil {
 		text := fmt.Sprintf("%s %v", c.argv[0], err)
 		if flaw := program.Inspect(c.argv); flaw != nil {
-			text = flaw.Error() // the kernel's error hides the cause: for a script with line ends of Windows, "no such file"
+			text = flaw.Error() // the kernel's error misleads: a script with CRLF line ends gives "no such file"
 		}
 		return Result{Cause: "not started", Output: text}
 	}
@@ -49,7 +49,7 @@ func (c *Command) Check(ctx context.Context) Result {
 	select {
 	case <-p.Ended:
 	case <-ctx.Done():
-		go func() { _ = p.Stop() }() // ends with the program, or after 4 s
+		go func() { _ = p.Stop() }() // Stop returns when the program has ended, or after 4 s
 		return Result{Cause: "timeout", Output: c.argv[0] + ": not finished within the timeout, killed"}
 	}
 	out := p.Output()
@@ -57,7 +57,7 @@ func (c *Command) Check(ctx context.Context) Result {
 		return Result{State: Healthy, Output: out.Stdout + "\n" + out.Stderr}
 	}
 	text := fmt.Sprintf("%s: %v", c.argv[0], p.Err)
-	if printed := oneLine(out.Stderr + "\n" + out.Stdout); printed != "" {
+	if printed := formatOneLine(out.Stderr + "\n" + out.Stdout); printed != "" {
 		text += ": " + printed
 	}
 	return Result{Cause: "failed", Output: text}

@@ -10,13 +10,13 @@
 // After a [HardFailure] (gone, hung, not listening, stopping) this node cannot serve. With a [SoftFailure] it serves, but
 // something is wrong: no usable backend, a limit that is reached, no free slot on the statistics socket. Backends and load are
 // shared by all load balancers. If a soft failure made a node ineligible, all nodes would become ineligible together, and
-// none would hold the address. A soft failure is reported after [SoftDelay], and may then change the priority.
+// no node would hold the address. A soft failure is reported after [SoftDelay], and may then change the priority.
 //
 // # Backends
 //
-// Whether HAProxy lives and what it serves are two questions. The table of backends has a deadline and a pace of its own, so
-// that a large one never looks like a hang. Package proxies turns it into facts, and the kernel says which of the clients'
-// ports are open. Both go into [Status.Service].
+// Whether HAProxy lives and what it serves are checked separately. The table of backends has its own timeout and interval, so
+// that a large table never looks like a hang. Package proxies turns the table into facts, and the kernel says which of the
+// clients' ports are open. Both go into [Status.Service].
 //
 // # Kinds
 //
@@ -33,7 +33,7 @@
 // # Before the first result
 //
 // A check fails until its first result. One [Healthy] result is then enough, whatever Rise is, so that a restarted daemon
-// is eligible again at once; with InitFail it takes Rise of them. That is keepalived's initial counter (rise-1, or 0 with
+// is eligible again at once; with InitFail it takes Rise results. That is keepalived's initial counter (rise-1, or 0 with
 // init_fail; vrrp_scheduler.c, v2.4.3).
 //
 // Checks can be replaced while they run: see [Monitor.Replace].
@@ -43,5 +43,5 @@
 // Check the address that HAProxy binds, not the floating IP: a node that does not hold that IP cannot reach itself
 // through it. Configure a monitor URL: without it the haproxy kind cannot tell a statistics socket whose ten slots are in
 // use from a hung process, and does not notice a disabled frontend. A timeout of the haproxy kind under 100 ms leaves no
-// time to ask a stopping process again, so that reloads would count as failures.
+// time to query a stopping process again, so that reloads would count as failures.
 package healthcheck

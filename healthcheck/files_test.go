@@ -15,8 +15,8 @@ func TestChecksReadOnlyRegularFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{pipe, "/dev/zero"} {
-		_, pidErr := (&Process{pidFile: path}).find()
-		_, caErr := RequestOptions{CAFile: path}.dial(t.Context(), &url.URL{Scheme: "https", Host: "127.0.0.1:1"})
+		_, pidErr := (&Process{pidFile: path}).findPID()
+		_, caErr := RequestOptions{CAFile: path}.dialServer(t.Context(), &url.URL{Scheme: "https", Host: "127.0.0.1:1"})
 		for _, err := range []error{pidErr, caErr} {
 			if err == nil || !strings.Contains(err.Error(), path+": is a") {
 				t.Errorf("%s: %v", path, err)

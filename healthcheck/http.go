@@ -26,14 +26,15 @@ var _ Checker = (*HTTP)(nil)
 
 // Check sends one request on a connection of its own.
 func (h *HTTP) Check(ctx context.Context) Result {
-	status, err := h.Options.get(ctx, h.URL)
-	return h.confirm(h.judge(status, err))
+	status, err := h.Options.fetchStatus(ctx, h.URL)
+	return h.retryFirstFailure(h.evaluateResponse(status, err))
 }
 
-func (h *HTTP) judge(status int, err error) Result {
+// evaluateResponse returns the result for the status code or the error of a request.
+func (h *HTTP) evaluateResponse(status int, err error) Result {
 	text := fmt.Sprintf("GET %s: status %d", h.URL, status)
 	switch {
-	case classify(err) == silent:
+	case classifyError(err) == silent:
 		return Result{Cause: "no answer", Output: "GET " + h.URL + ": no answer within the timeout"}
 	case err != nil:
 		return Result{Cause: "refused", Output: err.Error()}

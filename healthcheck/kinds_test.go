@@ -205,7 +205,7 @@ func TestCommandResults(t *testing.T) {
 		{"control characters", []string{"printf", "a\\033[31mb\\r\\nc"}, Healthy, "a [31mb"},
 	} {
 		r := within(t, 20*time.Second, NewCommand(c.argv))
-		out := oneLine(r.Output)
+		out := formatOneLine(r.Output)
 		if r.State != c.want || !strings.HasPrefix(out, c.output) || len(out) > maxOutput {
 			t.Errorf("%s: %v %q, want %v %q", c.name, r.State, out, c.want, c.output)
 		}
@@ -282,7 +282,7 @@ func TestFirstFailureIsConfirmedAtOnce(t *testing.T) {
 		"tcp":  &TCP{Address: strings.TrimPrefix(closed.URL, "http://")},
 	} {
 		first, second := within(t, time.Minute, c), within(t, time.Minute, c)
-		if first.State != HardFailure || first.RetryAfter != confirmPause || second.State != HardFailure || second.RetryAfter != 0 {
+		if first.State != HardFailure || first.RetryAfter != confirmDelay || second.State != HardFailure || second.RetryAfter != 0 {
 			t.Errorf("%s: %+v, then %+v", name, first, second)
 		}
 	}

@@ -117,7 +117,7 @@ func TestEventCausesARunAtOnce(t *testing.T) {
 			}
 			return Result{Certain: true, Output: "gone"}
 		}}
-		time.AfterFunc(50*time.Millisecond, s.wake)
+		time.AfterFunc(50*time.Millisecond, s.signal)
 		m, at := simulate(t, s, fast, 150*time.Millisecond, nil)
 		expectRuns(t, at, 0, 50)
 		if !m.Statuses()[0].Fault {

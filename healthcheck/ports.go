@@ -15,28 +15,29 @@ import (
 	"github.com/buoy-lb/buoy/internal/network"
 )
 
-// portTimeout bounds the tests of all ports together. Only a refusal counts, and this machine's kernel sends that at once.
+// portTimeout limits the probes of all ports together. Only a refusal counts, and the local kernel refuses at once.
 const portTimeout = 200 * time.Millisecond
 
-// portState is the result of one test of a clients' port.
+// portState is the result of one probe of a clients' port.
 type portState int
 
 const (
-	portUnclear portState = iota // no answer
+	portInconclusive portState = iota // the probe got no answer
 	portOpen
-	portRefused // at Site.Host; HAProxy may listen at another address
-	portClosed  // at all of HAProxy's addresses
+	portRefused // refused at Site.Host, but HAProxy may listen at another address
+	portClosed  // closed at all of HAProxy's addresses
 )
 
-// lookAtPorts tests the clients' ports. listeners is where HAProxy listened when it started; nil if that is not known.
-func lookAtPorts(ctx context.Context, site Site, listeners []netip.AddrPort) map[uint16]portState {
+// probePorts returns the state of each port that clients use. listeners is where HAProxy listened when it started, or nil
+// if that is not known.
+func probePorts(ctx context.Context, site Site, listeners []netip.AddrPort) map[uint16]portState {
 	if len(site.Ports) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, portTimeout)
 	defer cancel()
 	listens := func(netip.AddrPort) bool { return false }
-	if sockets, err := network.OpenSockets(); err == nil { // a unit may forbid netlink
+	if sockets, err := network.OpenSockets(); err == nil { // the systemd unit may forbid netlink
 		defer sockets.Close()
 		listens = func(at netip.AddrPort) bool {
 			_, listening, _ := sockets.Queue(at)
@@ -54,7 +55,7 @@ func lookAtPorts(ctx context.Context, site Site, listeners []netip.AddrPort) map
 		case err == nil:
 			states[port] = portOpen
 		case !errors.Is(err, unix.ECONNREFUSED):
-			states[port] = portUnclear
+			states[port] = portInconclusive
 		case len(listeners) == 0:
 			states[port] = portRefused
 		default:
@@ -64,16 +65,16 @@ func lookAtPorts(ctx context.Context, site Site, listeners []netip.AddrPort) map
 	return states
 }
 
-// portHistory is what the tests of the clients' ports have shown. It has no entry for a port that buoy cannot see.
+// portHistory is what the probes of the clients' ports have shown. It has no entry for a port that buoy cannot see.
 type portHistory map[uint16]portRecord
 
 type portRecord struct {
 	wasOpen     bool
-	closedSince time.Time // zero while it is open
+	closedSince time.Time // zero while the port is open
 }
 
-// next returns the history after these tests.
-func (h portHistory) next(states map[uint16]portState, now time.Time) portHistory {
+// withStates returns the history after the probes that found these states.
+func (h portHistory) withStates(states map[uint16]portState, now time.Time) portHistory {
 	next := portHistory{}
 	for port, state := range states {
 		record, known := h[port]
@@ -90,8 +91,9 @@ func (h portHistory) next(states map[uint16]portState, now time.Time) portHistor
 	return next
 }
 
-// facts returns the ports as backends. HAProxy counts no request at a closed port, so clients are taken to miss it.
-func (h portHistory) facts(now time.Time) []fsm.Backend {
+// toBackends returns the ports as backends. HAProxy cannot count requests at a closed port, so clients are assumed to need
+// every closed port.
+func (h portHistory) toBackends(now time.Time) []fsm.Backend {
 	var ports []fsm.Backend
 	for _, port := range slices.Sorted(maps.Keys(h)) {
 		record := h[port]
@@ -100,7 +102,8 @@ func (h portHistory) facts(now time.Time) []fsm.Backend {
 		case record.closedSince.IsZero():
 			b.State = fsm.BackendWorks
 		case now.Sub(record.closedSince) >= fsm.BrokenAfter:
-			b.State, b.Missed, b.Failing = fsm.BackendBroken, true, true
+			b.State = fsm.BackendBroken
+			b.Missed, b.Failing = true, true
 		}
 		ports = append(ports, b)
 	}

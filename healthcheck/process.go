@@ -21,10 +21,11 @@ type Process struct {
 	name    string
 	pidFile string
 
-	Reverse bool // as in Spec: a process that is hidden then counts as absent
+	// Reverse is as in Spec. If it is set, a process that /proc hides counts as absent.
+	Reverse bool
 
 	events
-	watch *watch // of the process found last; used by Check and Close only
+	watch *processWatch // of the process found last; used by Check and Close only
 }
 
 var _ eventSource = (*Process)(nil)
@@ -45,25 +46,25 @@ func (p *Process) Close() error {
 	return nil
 }
 
-// Check searches for a process only if the last one has ended.
+// Check reports whether the process exists. It searches /proc only if the process that it found last has ended.
 func (p *Process) Check(context.Context) Result {
-	if p.watch.running() {
-		return healthyProcess(p.watch.pid)
+	if p.watch.isRunning() {
+		return newRunningResult(p.watch.pid)
 	}
-	end, ended := p.watch.end()
+	end, ended := p.watch.exitTime()
 	last := p.watch
-	pid, err := p.find()
+	pid, err := p.findPID()
 	if err == nil {
 		p.watch.close()
 		p.watch, err = watchPID(pid, p.events)
 		if errors.Is(err, errors.ErrUnsupported) { // Linux before 5.3
-			r := healthyProcess(pid)
+			r := newRunningResult(pid)
 			r.Output += "; its exit is noticed only by polling: " + err.Error()
 			return r
 		}
 	}
-	if err == nil && p.watch.running() {
-		return healthyProcess(pid)
+	if err == nil && p.watch.isRunning() {
+		return newRunningResult(pid)
 	}
 	r := Result{Cause: "gone", Output: fmt.Sprintf("process %d has ended", pid)}
 	if err != nil {
@@ -71,21 +72,22 @@ func (p *Process) Check(context.Context) Result {
 	}
 	switch {
 	case ended:
-		r.Certain, r.EndedAt, r.Unit = true, end, last.unit
-	case errors.Is(err, errHidden) && !p.Reverse: // on all nodes alike
+		r.Certain = true
+		r.EndedAt, r.Unit = end, last.unit
+	case errors.Is(err, errHidden) && !p.Reverse: // a hard failure would probably make all nodes ineligible
 		r.State, r.Cause = SoftFailure, "hidden"
 	}
 	return r
 }
 
-func healthyProcess(pid int) Result {
+func newRunningResult(pid int) Result {
 	return Result{State: Healthy, Output: fmt.Sprintf("process %d runs", pid)}
 }
 
-// find returns the PID of the process.
-func (p *Process) find() (int, error) {
+// findPID returns the PID of the process.
+func (p *Process) findPID() (int, error) {
 	if p.pidFile == "" {
-		return findComm(p.name)
+		return findPIDByName(p.name)
 	}
 	data, err := textfile.Read(p.pidFile, textfile.MaxPID)
 	if err != nil {
@@ -93,10 +95,11 @@ func (p *Process) find() (int, error) {
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(data)))
 	if err != nil || pid <= 0 {
-		return 0, fmt.Errorf("pid file %s: found %q, want one number", p.pidFile, oneLine(string(data)))
+		return 0, fmt.Errorf("pid file %s: found %q, want one number", p.pidFile, formatOneLine(string(data)))
 	}
 	name := proc.Of(pid).Name()
-	switch exists := name != "" || unix.Kill(pid, 0) != unix.ESRCH; {
+	exists := name != "" || unix.Kill(pid, 0) != unix.ESRCH
+	switch {
 	case !exists:
 		return 0, fmt.Errorf("pid file %s: no process %d", p.pidFile, pid)
 	case p.name == "" || p.name == name:
@@ -107,14 +110,14 @@ func (p *Process) find() (int, error) {
 	return 0, fmt.Errorf("pid file %s: process %d is %q, want %q", p.pidFile, pid, name, p.name)
 }
 
-// findComm returns the PID of a process with this name that is not a zombie.
-func findComm(name string) (int, error) {
+// findPIDByName returns the PID of a process with this name that is not a zombie.
+func findPIDByName(name string) (int, error) {
 	for _, p := range proc.All() {
 		if p.Runs(name) {
 			return p.ID(), nil
 		}
 	}
-	if proc.Of(1).Name() == "" { // there always is one
+	if proc.Of(1).Name() == "" { // process 1 always exists
 		return 0, errHidden
 	}
 	return 0, fmt.Errorf("no process named %q in /proc", name)

@@ -14,7 +14,8 @@ import (
 func (m *Monitor) Replace(specs []Spec) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	present, now := map[string]*check{}, time.Now()
+	now := time.Now()
+	present := map[string]*check{}
 	for _, c := range m.checks {
 		present[c.tracker.spec.Name] = c
 		c.leaving = true
@@ -27,10 +28,10 @@ func (m *Monitor) Replace(specs []Spec) {
 			t := newAddedTracker(s)
 			if c != nil {
 				c.stop()
-				t = c.tracker.replacement(s, now)
+				t = c.tracker.newReplacement(s, now)
 			}
 			c = newCheck(t)
-			m.start(c)
+			m.startCheck(c)
 		}
 		c.leaving = false
 		checks = append(checks, c)
@@ -42,12 +43,12 @@ func (m *Monitor) Replace(specs []Spec) {
 	}
 	m.checks = checks
 	m.removeLeaving()
-	m.changes.wake()
+	m.changes.signal()
 }
 
 // removeLeaving stops the leaving checks once all others are decided. The caller holds the mutex.
 func (m *Monitor) removeLeaving() {
-	if slices.ContainsFunc(m.checks, func(c *check) bool { return !c.leaving && c.tracker.undecided() }) {
+	if slices.ContainsFunc(m.checks, func(c *check) bool { return !c.leaving && c.tracker.isUndecided() }) {
 		return
 	}
 	m.checks = slices.DeleteFunc(m.checks, func(c *check) bool {

@@ -140,9 +140,9 @@ func TestAddedCheckCountsOnceDecided(t *testing.T) {
 		at     time.Duration
 		ok     bool
 	}{
-		"good":     {good, undecidedPause, true},
-		"unstable": {unstable, 2 * undecidedPause, true},
-		"hard":     {hard, undecidedPause, false},
+		"good":     {good, undecidedInterval, true},
+		"unstable": {unstable, 2 * undecidedInterval, true},
+		"hard":     {hard, undecidedInterval, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			running(t, []Spec{with(fast, "web", &script{answer: good})}, func(m *Monitor) {

@@ -26,15 +26,16 @@ const maxAnswer = 64 << 10
 // RequestOptions say for which site a URL is requested, and which certificates are accepted. The zero value is right for
 // a URL with the name of the site.
 type RequestOptions struct {
-	Host       string // the Host header; "": that of the URL
-	ServerName string // the name in the certificate; "": the host of the URL
-	CAFile     string // the certificates (PEM) to trust, read for each request; "": the system's
+	Host       string // the Host header; if "", the host of the URL
+	ServerName string // the name in the certificate; if "", the host of the URL
+	CAFile     string // the certificates (PEM) to trust, read for each request; if "", the system's certificates
 	Insecure   bool   // accept any certificate
 }
 
-// get sends a GET, reads the answer up to maxAnswer and returns the status code. It follows no redirects and uses no
-// proxy. An error is a line for the operator. For tcp://host:port it only tests whether the port is open, and returns no status.
-func (o RequestOptions) get(ctx context.Context, address string) (int, error) {
+// fetchStatus sends a GET, reads the answer up to maxAnswer and returns the status code. It follows no redirects and uses
+// no proxy. The text of an error is meant for the operator. For tcp://host:port it only tests whether the port is open, and
+// returns the status 0.
+func (o RequestOptions) fetchStatus(ctx context.Context, address string) (int, error) {
 	if target, ok := strings.CutPrefix(address, "tcp://"); ok {
 		return 0, network.Connect(ctx, target)
 	}
@@ -44,17 +45,17 @@ func (o RequestOptions) get(ctx context.Context, address string) (int, error) {
 	}
 	req.Host, req.Close = o.Host, true
 	req.Header.Set("User-Agent", "buoy-healthcheck")
-	status, err := o.exchange(ctx, req)
+	status, err := o.roundTrip(ctx, req)
 	if err != nil {
-		return 0, fmt.Errorf("GET %s: %w%s", address, err, advice(err))
+		return 0, fmt.Errorf("GET %s: %w%s", address, err, suggestRequestRemedy(err))
 	}
 	return status, nil
 }
 
-// exchange opens a connection for req, because a reused one would keep an old HAProxy worker alive. An http.Transport
-// would start three goroutines for it.
-func (o RequestOptions) exchange(ctx context.Context, req *http.Request) (int, error) {
-	conn, err := o.dial(ctx, req.URL)
+// roundTrip sends req on a new connection and returns the status code. A reused connection would keep an old HAProxy worker
+// alive, and an http.Transport would start three goroutines for each request.
+func (o RequestOptions) roundTrip(ctx context.Context, req *http.Request) (int, error) {
+	conn, err := o.dialServer(ctx, req.URL)
 	if err != nil {
 		return 0, err
 	}
@@ -72,7 +73,7 @@ func (o RequestOptions) exchange(ctx context.Context, req *http.Request) (int, e
 		_, err = io.Copy(io.Discard, resp.Body)
 		resp.Body.Close()
 		switch {
-		case err != nil && !errors.Is(err, io.ErrUnexpectedEOF): // with that the server or maxAnswer has cut the body off
+		case err != nil && !errors.Is(err, io.ErrUnexpectedEOF): // the server or maxAnswer may cut the body off
 			return 0, fmt.Errorf("status %d, but reading the body failed: %w", resp.StatusCode, err)
 		case resp.StatusCode >= http.StatusOK || resp.StatusCode == http.StatusSwitchingProtocols: // not an early hint
 			return resp.StatusCode, nil
@@ -80,8 +81,8 @@ func (o RequestOptions) exchange(ctx context.Context, req *http.Request) (int, e
 	}
 }
 
-// dial connects to the server of u.
-func (o RequestOptions) dial(ctx context.Context, u *url.URL) (net.Conn, error) {
+// dialServer connects to the server of u.
+func (o RequestOptions) dialServer(ctx context.Context, u *url.URL) (net.Conn, error) {
 	plain := &net.Dialer{KeepAlive: -1} // saves system calls
 	if u.Scheme != "https" {
 		return plain.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80")))
@@ -101,13 +102,14 @@ func (o RequestOptions) dial(ctx context.Context, u *url.URL) (net.Conn, error) 
 	return secure.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
 }
 
-// refuses reports whether the server of address answers a request that is no HTTP, or closes the connection.
-func (o RequestOptions) refuses(ctx context.Context, address string) bool {
+// probeWithInvalidRequest sends a line that is not HTTP to the server of address. It reports whether the server answers or
+// closes the connection.
+func (o RequestOptions) probeWithInvalidRequest(ctx context.Context, address string) bool {
 	u, err := url.Parse(address)
 	if err != nil {
 		return false
 	}
-	conn, err := o.dial(ctx, u)
+	conn, err := o.dialServer(ctx, u)
 	if err != nil {
 		return false
 	}
@@ -120,8 +122,8 @@ func (o RequestOptions) refuses(ctx context.Context, address string) bool {
 	return err == nil || errors.Is(err, io.EOF)
 }
 
-// advice returns what to do about err; "" if err says it.
-func advice(err error) string {
+// suggestRequestRemedy returns a remedy to append to the text of err, or "" if err needs no explanation.
+func suggestRequestRemedy(err error) string {
 	var (
 		name    x509.HostnameError
 		unknown x509.UnknownAuthorityError

@@ -15,9 +15,9 @@ import (
 const (
 	// tableTimeout bounds one reading of the table. It has nothing to do with the timeout of the check.
 	tableTimeout = 10 * time.Second
-	// tableWait is how long a check waits for a reading. A longer one goes on, and causes another check when it ends.
+	// tableWait is how long a check waits for a reading. A slower reading continues, and causes another check when it ends.
 	tableWait = 20 * time.Millisecond
-	// overdueAfter is how long readings may fail or last until the table counts as out of date.
+	// overdueAfter is how long readings may fail or take before the table counts as out of date.
 	overdueAfter = 2 * time.Second
 )
 
@@ -28,17 +28,18 @@ type Site struct {
 	Host   netip.Addr // an address of this machine at which HAProxy is expected to listen
 }
 
-// tableReader reads HAProxy's table of backends beside the checks of its life. Only Check and Close use it.
+// tableReader reads HAProxy's table of backends in the background, so that a slow reading does not delay the check. Only
+// Check and Close use it.
 type tableReader struct {
 	history proxies.History
 	ports   portHistory
 	pid     int // the process that the history describes
 
-	running      *reading  // nil if none is
+	running      *reading  // the reading in progress; nil if there is none
 	waitingSince time.Time // when the first reading began that has not succeeded yet; zero if there is none
-	retryAt      time.Time // after a reading that has failed
+	retryAt      time.Time // the earliest time for the next reading after a failure
 
-	// What follows from the last reading.
+	// These fields are computed from the last reading.
 	servers proxies.Servers
 	service fsm.Service
 	missing []string
@@ -50,7 +51,7 @@ type reading struct {
 	site    Site
 	cancel  context.CancelFunc
 	done    chan struct{}
-	late    atomic.Bool // no check waits for it any more
+	late    atomic.Bool // no check waits for the reading any more
 
 	table proxies.Table
 	ports map[uint16]portState
@@ -62,9 +63,9 @@ type reading struct {
 func (h *HAProxy) readTable(ctx context.Context, pid int) {
 	t := &h.table
 	wait := tableWait
-	if deadline, limited := ctx.Deadline(); t.pid == 0 { // some callers run a check only once
+	if t.pid == 0 { // The first reading gets more time, because some callers run a check only once.
 		wait = tableTimeout
-		if limited {
+		if deadline, ok := ctx.Deadline(); ok {
 			wait = time.Until(deadline) / 2
 		}
 	}
@@ -77,13 +78,15 @@ func (h *HAProxy) readTable(ctx context.Context, pid int) {
 		if !t.running.await(ctx) {
 			return
 		}
-		t.finish()
+		t.finishReading()
 	}
 }
 
-// startReading starts the next reading, and reports whether one was due. The reading outlives ctx: Close ends it.
+// startReading starts the next reading if it is due, and reports whether it did. The reading outlives ctx: Close ends it.
 func (h *HAProxy) startReading(ctx context.Context, pid int) bool {
-	t, now, site := &h.table, time.Now(), h.Site()
+	t := &h.table
+	now := time.Now()
+	site := h.Site()
 	request, due := t.history.NextRequest(pid, site.Demand, now)
 	if !due { // the last reading is recent enough, even if the socket has failed since
 		t.waitingSince = time.Time{}
@@ -96,33 +99,34 @@ func (h *HAProxy) startReading(ctx context.Context, pid int) bool {
 	r := &reading{request: request, site: site, cancel: cancel, done: make(chan struct{})}
 	t.running = r
 	t.noteWaiting(now)
-	listeners := h.ports
+	listeners := h.listeners
 	go func() {
 		r.run(ctx, h.socket, listeners)
 		close(r.done)
 		if r.late.Load() {
-			h.wake()
+			h.signal()
 		}
 	}()
 	return true
 }
 
-// run asks HAProxy for the table, and the kernel about the clients' ports. listeners is where HAProxy is known to listen.
+// run queries HAProxy for the table, and probes the clients' ports. listeners is where HAProxy is known to listen.
 func (r *reading) run(ctx context.Context, socket string, listeners []netip.AddrPort) {
-	r.err = send(ctx, socket, r.request.String(), func(answer io.Reader) (err error) {
+	r.err = sendCommands(ctx, socket, r.request.String(), func(answer io.Reader) (err error) {
 		r.table, err = proxies.Parse(answer, r.request.Overview)
 		return err
 	})
 	r.at = time.Now()
 	if r.err == nil && r.table.PID == 0 {
-		r.err = errReply
+		r.err = errNotHAProxy
 	}
 	if r.err == nil && r.request.Details {
-		r.ports = lookAtPorts(ctx, r.site, listeners)
+		r.ports = probePorts(ctx, r.site, listeners)
 	}
 }
 
-// await reports whether the reading has ended. Only the first call waits for that, until ctx ends.
+// await waits until the reading or ctx ends, and reports whether the reading has ended. Once a call has given up, later
+// calls do not wait.
 func (r *reading) await(ctx context.Context) bool {
 	if !r.late.Load() {
 		select {
@@ -139,8 +143,8 @@ func (r *reading) await(ctx context.Context) bool {
 	}
 }
 
-// finish notes the result of the reading that has ended.
-func (t *tableReader) finish() {
+// finishReading stores the result of the reading that has ended.
+func (t *tableReader) finishReading() {
 	r := t.running
 	t.running = nil
 	r.cancel()
@@ -154,18 +158,19 @@ func (t *tableReader) finish() {
 		t.pid = r.table.PID
 	}
 	if r.request.Details {
-		t.ports = t.ports.next(r.ports, r.at)
+		t.ports = t.ports.withStates(r.ports, r.at)
 	}
-	t.servers, t.missing = t.history.Servers(r.site.Demand, r.at), t.history.Missing()
+	t.servers = t.history.Servers(r.site.Demand, r.at)
+	t.missing = t.history.Missing()
 	t.service = t.history.Service(r.site.Demand, r.at)
-	t.service.Backends = append(t.service.Backends, t.ports.facts(r.at)...)
+	t.service.Backends = append(t.service.Backends, t.ports.toBackends(r.at)...)
 }
 
 // noteWaiting notes that the table is wanted, and has not come yet.
 func (t *tableReader) noteWaiting(now time.Time) { t.waitingSince = fsm.Earliest(t.waitingSince, now) }
 
-// overdue reports whether HAProxy has not listed its backends for too long.
-func (t *tableReader) overdue(now time.Time) bool {
+// isOverdue reports whether HAProxy has not listed its backends for too long.
+func (t *tableReader) isOverdue(now time.Time) bool {
 	return !t.waitingSince.IsZero() && now.Sub(t.waitingSince) >= overdueAfter
 }
 
@@ -178,7 +183,8 @@ func (t *tableReader) close() {
 	}
 }
 
-// refreshTable reads the table if HAProxy has answered, and returns the servers of the process that has.
+// refreshTable reads the table if HAProxy has answered on the socket. It returns the servers of the answering process, or
+// the zero value if they are not known.
 func (h *HAProxy) refreshTable(ctx context.Context, s socketResult) proxies.Servers {
 	if h.LifeOnly {
 		return proxies.Servers{}
@@ -188,22 +194,26 @@ func (h *HAProxy) refreshTable(ctx context.Context, s socketResult) proxies.Serv
 		return proxies.Servers{}
 	}
 	h.readTable(ctx, s.info.pid)
-	if h.table.pid != s.info.pid || h.table.overdue(time.Now()) {
+	if h.table.pid != s.info.pid || h.table.isOverdue(time.Now()) {
 		return proxies.Servers{}
 	}
 	return h.table.servers
 }
 
-// addBackends adds the facts about the backends to r, the result for these answers.
+// addBackends returns r with the facts about the backends. A healthy result becomes a soft failure if the table is overdue
+// or too large.
 func (h *HAProxy) addBackends(r Result, s socketResult, monitorFails bool) Result {
 	t := &h.table
 	service := t.service
 	replaced := s.answer == answered && !s.info.stopping && s.info.pid != t.pid
-	service.Overdue = t.pid == 0 || replaced || t.overdue(time.Now())
-	service.SoftWeight, service.MonitorFails = h.softWeight, monitorFails
-	r.Service, r.Missing, r.MissingTotal = &service, t.missing[:min(len(t.missing), fsm.MaxNames)], len(t.missing)
+	service.Overdue = t.pid == 0 || replaced || t.isOverdue(time.Now())
+	service.SoftWeight = h.softWeight
+	service.MonitorFails = monitorFails
+	r.Service = &service
+	r.Missing = t.missing[:min(len(t.missing), fsm.MaxNames)]
+	r.MissingTotal = len(t.missing)
 	switch {
-	case r.State == Healthy && t.overdue(time.Now()):
+	case r.State == Healthy && t.isOverdue(time.Now()):
 		r.State, r.Cause = SoftFailure, fsm.CauseTable
 		r.Output = "backends: HAProxy does not list them in time, so buoy does not notice a lost one; see whether it is overloaded"
 	case r.State == Healthy && t.servers.TooMany():
@@ -211,13 +221,13 @@ func (h *HAProxy) addBackends(r Result, s socketResult, monitorFails bool) Resul
 		r.Output = fmt.Sprintf("backends: %d with %d servers are beyond buoy's limit of %d and %d, so it notices a lost one late; divide the sites among several clusters",
 			t.servers.Backends, t.servers.Count, proxies.MaxBackends, proxies.MaxServers)
 	case r.State != HardFailure && s.answer == answered && len(t.missing) > 0:
-		r.Output += "; no working server for " + listMissing(t.missing, maxOutput-len(r.Output))
+		r.Output += "; no working server for " + formatMissing(t.missing, maxOutput-len(r.Output))
 	}
 	return r
 }
 
-// listMissing returns as many of the names as fit into an output with this much room, and how many more there are.
-func listMissing(names []string, room int) string {
+// formatMissing lists as many of the names as fit into room bytes of output, and says how many more there are.
+func formatMissing(names []string, room int) string {
 	room -= len("; no working server for ")
 	shown := min(len(names), fsm.MaxNames)
 	for shown > 1 && len(fsm.ListNames(names[:shown], len(names))) > room {

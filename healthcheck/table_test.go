@@ -17,11 +17,11 @@ func TestTableOnScheduleIsNotOverdue(t *testing.T) {
 	h.table.history.Update(details, proxies.Table{PID: 7}, later)
 	h.table.pid = 7
 	h.table.noteWaiting(time.Now().Add(-time.Minute))
-	if !h.table.overdue(time.Now()) {
+	if !h.table.isOverdue(time.Now()) {
 		t.Error("not overdue while the socket fails")
 	}
-	h.refreshTable(t.Context(), socketResult{answer: answered, info: info{pid: 7}})
-	if h.table.overdue(time.Now()) {
+	h.refreshTable(t.Context(), socketResult{answer: answered, info: processInfo{pid: 7}})
+	if h.table.isOverdue(time.Now()) {
 		t.Error("overdue although no reading is due")
 	}
 }
@@ -33,8 +33,8 @@ func TestListOfMissingBackendsFits(t *testing.T) {
 	for range 2000 {
 		h.table.missing = append(h.table.missing, strings.Repeat("n", 64))
 	}
-	r := h.addBackends(Result{State: Healthy, Output: "process 7 answers"}, socketResult{answer: answered, info: info{pid: 7}}, false)
-	if !strings.HasSuffix(oneLine(r.Output), " and 1,997 more") || r.MissingTotal != 2000 {
+	r := h.addBackends(Result{State: Healthy, Output: "process 7 answers"}, socketResult{answer: answered, info: processInfo{pid: 7}}, false)
+	if !strings.HasSuffix(formatOneLine(r.Output), " and 1,997 more") || r.MissingTotal != 2000 {
 		t.Errorf("%+v", r)
 	}
 }

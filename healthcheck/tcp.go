@@ -15,14 +15,14 @@ type TCP struct {
 
 var _ Checker = (*TCP)(nil)
 
-// Check asks for a connection, of which neither that process nor a server behind it notices anything.
+// Check probes the port in a way that neither the listening process nor a server behind it notices.
 func (t *TCP) Check(ctx context.Context) Result {
 	r := Result{State: Healthy, Output: t.Address + " accepts connections"}
 	switch err := network.Connect(ctx, t.Address); {
-	case classify(err) == silent:
+	case classifyError(err) == silent:
 		r = Result{Cause: "no answer", Output: "connect to " + t.Address + ": no answer within the timeout"}
 	case err != nil:
 		r = Result{Cause: "refused", Output: err.Error()}
 	}
-	return t.confirm(r)
+	return t.retryFirstFailure(r)
 }

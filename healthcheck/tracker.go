@@ -7,10 +7,10 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// undecidedPause is the time between two runs of an added check until it is decided.
-const undecidedPause = time.Second
+// undecidedInterval is the time between two runs of an added check until it is decided.
+const undecidedInterval = time.Second
 
-// tracker computes the status of one check from its results. It is a value: step returns the next one.
+// tracker computes the status of one check from its results. It is a value: applyResult returns the next tracker.
 //
 // The counter is keepalived's (vrrp_scheduler.c, v2.4.3): 0..rise+fall-1, and the check passes from rise upwards. A
 // success adds one below rise-1, and otherwise sets the highest value. A failure subtracts one above rise, and
@@ -18,12 +18,13 @@ const undecidedPause = time.Second
 type tracker struct {
 	spec  Spec
 	count int
-	soft  condition
+	soft  softCondition
 
-	// failuresLeft is the number of hard failures after which an added check is decided: it fails. 0: it is decided.
+	// failuresLeft is the number of hard failures after which an added check is decided as failing. It is 0 once the check
+	// is decided.
 	failuresLeft int
 
-	agreed time.Time // when the last result agreed with the status
+	agreedAt time.Time // when the last result agreed with the status
 
 	status Status
 }
@@ -38,11 +39,11 @@ func newTracker(spec Spec) tracker {
 		t.count = 0
 	}
 	t.status = Status{Name: spec.Name, Fault: spec.Weight == 0}
-	if _, asksHAProxy := spec.Checker.(*HAProxy); asksHAProxy && !spec.Reverse {
-		t.status.Service = &fsm.Service{Overdue: true} // a member without any would pass for an older build
+	if _, isHAProxy := spec.Checker.(*HAProxy); isHAProxy && !spec.Reverse {
+		t.status.Service = &fsm.Service{Overdue: true} // a member without a Service would be mistaken for an older build
 	}
 	if spec.InitFail {
-		t.status.Weight = t.judge(time.Time{}).Weight
+		t.status.Weight = t.computeStatus(time.Time{}).Weight
 	}
 	return t
 }
@@ -51,15 +52,17 @@ func newTracker(spec Spec) tracker {
 // Fall hard failures in a row.
 func newAddedTracker(spec Spec) tracker {
 	t := newTracker(spec)
-	t.count, t.failuresLeft = 0, t.spec.Fall
+	t.count = 0
+	t.failuresLeft = t.spec.Fall
 	return t
 }
 
-// replacement returns the state of a check that replaces t and begins with its status.
-func (t tracker) replacement(spec Spec, now time.Time) tracker {
+// newReplacement returns the state of a check that replaces t and begins with its status.
+func (t tracker) newReplacement(spec Spec, now time.Time) tracker {
 	n := newTracker(spec)
-	switch ok := t.passing() != t.spec.Reverse; {
-	case t.undecided():
+	ok := t.isPassing() != t.spec.Reverse
+	switch {
+	case t.isUndecided():
 		return newAddedTracker(spec)
 	case !t.status.Known:
 		return n
@@ -68,73 +71,80 @@ func (t tracker) replacement(spec Spec, now time.Time) tracker {
 	case ok:
 		n.count = 0
 	}
-	n.soft, n.agreed, n.status = t.soft, t.agreed, t.status
-	n.status = n.judge(now)
+	n.soft, n.agreedAt, n.status = t.soft, t.agreedAt, t.status
+	n.status = n.computeStatus(now)
 	if !n.status.Equal(t.status) {
-		n.status.Since, n.status.Detect = now, 0
+		n.status.Since = now
+		n.status.Detect = 0
 	}
 	return n
 }
 
-// undecided reports whether an added check has no status yet.
-func (t tracker) undecided() bool { return t.failuresLeft > 0 }
+// isUndecided reports whether an added check has no status yet.
+func (t tracker) isUndecided() bool { return t.failuresLeft > 0 }
 
-// again returns the time until the next run after r; 0: at the next tick.
-func (t tracker) again(r Result) time.Duration {
+// retryDelay returns the time until the next run after r, or 0 if the regular interval applies.
+func (t tracker) retryDelay(r Result) time.Duration {
 	switch {
 	case r.Doubtful:
 		return r.RetryAfter
-	case t.undecided():
-		return undecidedPause
-	case t.pending():
+	case t.isUndecided():
+		return undecidedInterval
+	case t.isFailurePending():
 		return r.RetryAfter
 	}
 	return 0
 }
 
-// step returns the tracker after the result r of a run that ended at now.
-func (t tracker) step(r Result, now time.Time) tracker {
+// applyResult returns the tracker after the result r of a run that ended at now.
+func (t tracker) applyResult(r Result, now time.Time) tracker {
 	if r.Doubtful {
 		return t
 	}
 	t.count = t.nextCount(r)
 	t.soft = t.nextCondition(r, now)
-	if t.failuresLeft = t.nextFailuresLeft(r); t.undecided() {
+	t.failuresLeft = t.nextFailuresLeft(r)
+	if t.isUndecided() {
 		return t
 	}
 
 	old := t.status
-	t.status = t.judge(now)
-	t.status.Output, t.status.NoServer = r.Output, r.NoServer || r.Cause == fsm.CauseNoBackends
-	t.status.Process, t.status.Cause = cmp.Or(r.Process, old.Process), t.cause(r, old.Cause)
-	t.status.Missing, t.status.MissingTotal, t.status.Service = r.Missing, r.MissingTotal, t.service(r)
+	t.status = t.computeStatus(now)
+	t.status.Output = r.Output
+	t.status.NoServer = r.NoServer || r.Cause == fsm.CauseNoBackends
+	t.status.Process = cmp.Or(r.Process, old.Process)
+	t.status.Cause = t.nextCause(r, old.Cause)
+	t.status.Missing, t.status.MissingTotal = r.Missing, r.MissingTotal
+	t.status.Service = t.completeService(r)
 	if !t.status.Equal(old) {
-		t.status.Since, t.status.Unit, t.status.Detect = now, r.Unit, 0
+		t.status.Since = now
+		t.status.Unit = r.Unit
+		t.status.Detect = 0
 		switch {
 		case !r.EndedAt.IsZero():
 			t.status.Detect = now.Sub(r.EndedAt)
 		case t.status.Warn && !old.Warn:
 			t.status.Detect = now.Sub(t.soft.since)
-		case !t.agreed.IsZero():
-			t.status.Detect = now.Sub(t.agreed)
+		case !t.agreedAt.IsZero():
+			t.status.Detect = now.Sub(t.agreedAt)
 		}
 	}
-	if (r.State != HardFailure) == t.passing() {
-		t.agreed = now
+	if (r.State != HardFailure) == t.isPassing() {
+		t.agreedAt = now
 	}
 	return t
 }
 
-// cause returns why a check of HAProxy fails or warns after the result r. Until Rise results have passed, the former cause
-// stays.
-func (t tracker) cause(r Result, former string) string {
-	if _, asksHAProxy := t.spec.Checker.(*HAProxy); !asksHAProxy || t.spec.Reverse {
+// nextCause returns why a check of HAProxy fails or warns after the result r. Until Rise results have passed, the former
+// cause stays.
+func (t tracker) nextCause(r Result, former string) string {
+	if _, isHAProxy := t.spec.Checker.(*HAProxy); !isHAProxy || t.spec.Reverse {
 		return ""
 	}
 	switch {
-	case !t.passing() && r.State == HardFailure:
+	case !t.isPassing() && r.State == HardFailure:
 		return r.Cause
-	case !t.passing():
+	case !t.isPassing():
 		return former
 	case t.status.Warn:
 		return t.soft.cause
@@ -142,24 +152,24 @@ func (t tracker) cause(r Result, former string) string {
 	return ""
 }
 
-// service returns the Service of r, with what follows from the series of results.
-func (t tracker) service(r Result) *fsm.Service {
+// completeService returns a copy of r.Service with the fields that depend on earlier results.
+func (t tracker) completeService(r Result) *fsm.Service {
 	if r.Service == nil || t.spec.Reverse {
 		return nil
 	}
 	s := *r.Service
-	s.Dead = !t.passing()
+	s.Dead = !t.isPassing()
 	s.Lowered = t.status.Warn && t.soft.weight != 0
 	s.MonitorFails = s.MonitorFails && s.Lowered // a reload may cause a short 503
 	return &s
 }
 
-// passing reports whether the check passes, before Reverse is applied.
-func (t tracker) passing() bool { return t.count >= t.spec.Rise }
+// isPassing reports whether the check passes, before Reverse is applied.
+func (t tracker) isPassing() bool { return t.count >= t.spec.Rise }
 
-// pending reports whether a passing check has failed, but not yet Fall times.
-func (t tracker) pending() bool {
-	return t.passing() && t.count < t.spec.Rise+t.spec.Fall-1
+// isFailurePending reports whether a passing check has failed, but not yet Fall times.
+func (t tracker) isFailurePending() bool {
+	return t.isPassing() && t.count < t.spec.Rise+t.spec.Fall-1
 }
 
 // nextCount returns the counter after r. A soft failure counts as a success.
@@ -177,10 +187,10 @@ func (t tracker) nextCount(r Result) int {
 	}
 }
 
-// nextFailuresLeft returns failuresLeft after r.
+// nextFailuresLeft returns the value of failuresLeft after the result r.
 func (t tracker) nextFailuresLeft(r Result) int {
 	switch {
-	case t.failuresLeft == 0 || t.passing() || r.Certain:
+	case t.failuresLeft == 0 || t.isPassing() || r.Certain:
 		return 0
 	case r.State == HardFailure:
 		return t.failuresLeft - 1
@@ -188,13 +198,16 @@ func (t tracker) nextFailuresLeft(r Result) int {
 	return t.failuresLeft
 }
 
-// judge returns the status for the counter and the soft condition. A positive weight counts while the check passes, a
-// negative one while it fails. Reverse changes the sign (keepalived, vrrp_track.c). Output, Since and Detect stay.
-func (t tracker) judge(now time.Time) Status {
-	pass, w := t.passing(), t.spec.Weight
+// computeStatus returns the status for the counter and the soft condition. A positive weight counts while the check passes,
+// a negative weight while it fails. Reverse changes the sign (keepalived, vrrp_track.c). Output, Since and Detect do not
+// change.
+func (t tracker) computeStatus(now time.Time) Status {
+	pass, w := t.isPassing(), t.spec.Weight
 	s := t.status
-	s.Known, s.OK, s.Weight = true, pass != t.spec.Reverse, 0
-	s.AllServersDown = t.soft.cause == fsm.CauseNoBackends && now.Sub(t.soft.since) >= unservedDelay
+	s.Known = true
+	s.OK = pass != t.spec.Reverse
+	s.Weight = 0
+	s.AllServersDown = t.soft.cause == fsm.CauseNoBackends && now.Sub(t.soft.since) >= allServersDownDelay
 	s.Fault = w == 0 && !s.OK
 	if pass == (w > 0) {
 		s.Weight = w
@@ -202,7 +215,8 @@ func (t tracker) judge(now time.Time) Status {
 	if t.spec.Reverse {
 		s.Weight = -s.Weight
 	}
-	if s.Warn = t.soft.due(now); s.Warn {
+	s.Warn = t.soft.hasLastedSoftDelay(now)
+	if s.Warn {
 		s.Weight += t.soft.weight
 		s.OK = s.OK && t.soft.weight == 0
 	}
@@ -210,32 +224,32 @@ func (t tracker) judge(now time.Time) Status {
 }
 
 // nextCondition returns the soft condition after r. A hard failure does not change it until the check fails.
-func (t tracker) nextCondition(r Result, now time.Time) condition {
+func (t tracker) nextCondition(r Result, now time.Time) softCondition {
 	switch {
-	case r.State == Healthy || !t.passing():
-		return condition{}
+	case r.State == Healthy || !t.isPassing():
+		return softCondition{}
 	case r.State == HardFailure:
 		return t.soft
-	case (r.Cause == t.soft.cause || aboutServers(r.Cause) && aboutServers(t.soft.cause)) && !t.soft.since.IsZero():
-		return condition{r.Cause, t.soft.since, r.Weight} // the monitor URL shows a failure before the table explains it
+	case (r.Cause == t.soft.cause || isAboutServers(r.Cause) && isAboutServers(t.soft.cause)) && !t.soft.since.IsZero():
+		return softCondition{r.Cause, t.soft.since, r.Weight} // the monitor URL shows a failure before the table explains it
 	default:
-		return condition{r.Cause, now, r.Weight}
+		return softCondition{r.Cause, now, r.Weight}
 	}
 }
 
-// aboutServers reports whether a soft condition with this cause says that servers are missing.
-func aboutServers(cause string) bool {
+// isAboutServers reports whether a soft condition with this cause says that servers are missing.
+func isAboutServers(cause string) bool {
 	return cause == fsm.CauseNoBackends || cause == fsm.CauseNoChecked || cause == fsm.CauseMonitorFail
 }
 
-// condition is the current soft condition; the zero value is none.
-type condition struct {
+// softCondition is the current soft condition; the zero value is none.
+type softCondition struct {
 	cause  string
 	since  time.Time
 	weight int
 }
 
-// due reports whether the condition has lasted SoftDelay.
-func (c condition) due(now time.Time) bool {
+// hasLastedSoftDelay reports whether the condition has lasted SoftDelay.
+func (c softCondition) hasLastedSoftDelay(now time.Time) bool {
 	return !c.since.IsZero() && now.Sub(c.since) >= SoftDelay
 }

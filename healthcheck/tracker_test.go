@@ -19,8 +19,8 @@ func feed(tr tracker, results string) (tracker, string) {
 		if c != 'g' {
 			r = Result{State: HardFailure, Certain: c == 'n', Doubtful: c == 'd'}
 		}
-		tr = tr.step(r, t0.Add(time.Duration(i)*time.Second))
-		if tr.passing() {
+		tr = tr.applyResult(r, t0.Add(time.Duration(i)*time.Second))
+		if tr.isPassing() {
 			said += "+"
 		} else {
 			said += "-"
@@ -76,8 +76,8 @@ func TestTrackerAgreesWithNaiveVersion(t *testing.T) {
 			if good {
 				r.State = Healthy
 			}
-			if tr = tr.step(r, t0); tr.passing() != passing {
-				t.Fatalf("rise %d fall %d: after %v: %v, want %v", spec.Rise, spec.Fall, seen, tr.passing(), passing)
+			if tr = tr.applyResult(r, t0); tr.isPassing() != passing {
+				t.Fatalf("rise %d fall %d: after %v: %v, want %v", spec.Rise, spec.Fall, seen, tr.isPassing(), passing)
 			}
 		}
 	})
@@ -104,8 +104,8 @@ func TestWeights(t *testing.T) {
 		good.Known, hard.Known, good.Since, hard.Since = true, true, t0, t0
 		for what, pair := range map[string][2]Status{
 			"unknown": {tr.status, c.unknown},
-			"good":    {tr.step(Result{State: Healthy}, t0).status, good},
-			"hard":    {tr.step(Result{State: HardFailure}, t0).status, hard},
+			"good":    {tr.applyResult(Result{State: Healthy}, t0).status, good},
+			"hard":    {tr.applyResult(Result{State: HardFailure}, t0).status, hard},
 		} {
 			if !pair[0].Equal(pair[1]) {
 				t.Errorf("%s, %s: got %+v, want %+v", c.name, what, pair[0], pair[1])
@@ -152,7 +152,7 @@ func TestSoftConditionCountsAfterItsDelay(t *testing.T) {
 	} {
 		tr := newTracker(Spec{Rise: 2, Fall: 2, Weight: 10})
 		for _, l := range runs {
-			tr = tr.step(l.r, t0.Add(l.after))
+			tr = tr.applyResult(l.r, t0.Add(l.after))
 			var words []string
 			if tr.status.OK {
 				words = append(words, "ok")
@@ -174,14 +174,14 @@ func TestDetectIsMeasuredFromTheLastAgreeingResultOrTheEvent(t *testing.T) {
 		t.Errorf("three hard runs a second apart: detect %s, want 3s", got)
 	}
 	tr, _ = feed(newTracker(Spec{Rise: 1, Fall: 3}), "gg")
-	tr = tr.step(Result{Certain: true, EndedAt: t0.Add(5 * time.Second)}, t0.Add(5*time.Second+time.Millisecond))
+	tr = tr.applyResult(Result{Certain: true, EndedAt: t0.Add(5 * time.Second)}, t0.Add(5*time.Second+time.Millisecond))
 	if got := tr.status.Detect; got != time.Millisecond {
 		t.Errorf("event: detect %s, want 1ms", got)
 	}
 	if since := tr.status.Since; !since.Equal(t0.Add(5*time.Second + time.Millisecond)) {
 		t.Errorf("since %s", since)
 	}
-	later := tr.step(Result{Output: "still"}, t0.Add(time.Minute))
+	later := tr.applyResult(Result{Output: "still"}, t0.Add(time.Minute))
 	if !later.status.Equal(tr.status) || later.status.Output != "still" || later.status.Detect != tr.status.Detect {
 		t.Errorf("an unchanged verdict keeps since and detect and takes the new output: %+v", later.status)
 	}

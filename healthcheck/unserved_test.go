@@ -25,7 +25,7 @@ func TestUnserved(t *testing.T) {
 	} {
 		tr, at := newTracker(Spec{Rise: 1, Fall: 2}), t0
 		see := func(s proxies.Servers) {
-			tr = tr.step(judge(socketResult{answer: answered, info: info{pid: 7, servers: s}}, monitorResult{}, -20), at)
+			tr = tr.applyResult(evaluateAnswers(socketResult{answer: answered, info: processInfo{pid: 7, servers: s}}, monitorResult{}, -20), at)
 			at = at.Add(100 * time.Millisecond)
 		}
 		see(tc.before)
