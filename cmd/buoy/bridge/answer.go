@@ -14,20 +14,21 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// notServed is what was seen instead of an answer. It is ErrNotServed.
-type notServed string
+// notServedError describes what a probe has received instead of an answer. It matches ErrNotServed.
+type notServedError string
 
-func (n notServed) Error() string { return string(n) }
+func (n notServedError) Error() string { return string(n) }
 
-func (n notServed) Is(err error) bool { return err == ErrNotServed }
+func (n notServedError) Is(err error) bool { return err == ErrNotServed }
 
-// errSpeaksFirst means that the port cannot be tested. The bridge never tries again: MySQL adds up connections without a
-// login, however rare they are, and on a balancer without the address no client resets that count.
-var errSpeaksFirst = remedy.Add(notServed("the server speaks first there, as with SMTP or MySQL"),
+// errSpeaksFirst means that the port cannot be probed. The bridge never tries again: MySQL counts connections without a
+// login and blocks their source, however rare they are. On a balancer without the address, no client resets that count.
+var errSpeaksFirst = remedy.Add(notServedError("the server speaks first there, as with SMTP or MySQL"),
 	"such a port cannot be tested, and its clients are not relayed")
 
-// get sends a request for the monitor URL. The error says why the answer does not show that it was understood.
-func (p prover) get(conn net.Conn, address netip.AddrPort) error {
+// requestMonitorURL sends a request for the monitor URL on conn. It returns an error unless the answer shows that HAProxy
+// has understood the request.
+func (p prober) requestMonitorURL(conn net.Conn, address netip.AddrPort) error {
 	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: buoy-bridge\r\nConnection: close\r\n\r\n", p.path, address); err != nil {
 		return err
 	}
@@ -36,7 +37,7 @@ func (p prover) get(conn net.Conn, address netip.AddrPort) error {
 	if err != nil {
 		return err
 	}
-	if err := recognize(first); err != nil {
+	if err := requireHTTP(first); err != nil {
 		return err
 	}
 	resp, err := http.ReadResponse(r, nil)
@@ -45,44 +46,45 @@ func (p prover) get(conn net.Conn, address netip.AddrPort) error {
 	}
 	resp.Body.Close()
 	if resp.StatusCode == http.StatusBadRequest {
-		return notServed("HTTP status 400")
+		return notServedError("HTTP status 400")
 	}
 	return nil
 }
 
-// recognize returns an error if an answer that begins with these bytes is not in HTTP.
-func recognize(first []byte) error {
+// requireHTTP returns an error if an answer that begins with these bytes is not HTTP.
+func requireHTTP(first []byte) error {
 	const alert = "\x15\x03" // the type of a TLS record, and the version
 	switch {
 	case string(first[:len("HTTP")]) == "HTTP":
 		return nil
 	case string(first[:len(alert)]) == alert:
-		return notServed("TLS instead of HTTP")
+		return notServedError("TLS instead of HTTP")
 	case first[0] == '<':
-		return notServed("an error page without an HTTP header")
+		return notServedError("an error page without an HTTP header")
 	}
 	return errSpeaksFirst
 }
 
-// outcome returns the result of a request that ended with err. The text does not depend on the connection.
-func (d dialect) outcome(err error) error {
+// normalizeError translates the error of a request into the result of a probe. The text leaves out the connection's
+// addresses, so that repeated failures have the same text.
+func (d dialect) normalizeError(err error) error {
 	protocol := "HTTP"
 	if d.tls {
 		protocol = "TLS"
 	}
-	remote, failed := errors.AsType[*net.OpError](err)
-	other, foreign := errors.AsType[tls.RecordHeaderError](err)
+	opErr, isOpErr := errors.AsType[*net.OpError](err)
+	recordErr, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case err == nil, errors.Is(err, ErrNotServed):
 		return err
 	case network.TimedOut(err):
 		return fmt.Errorf("no answer in %s: %w", protocol, os.ErrDeadlineExceeded)
-	case failed && remote.Op == "remote error":
+	case isOpErr && opErr.Op == "remote error":
 		return errAlert
-	case foreign && errors.Is(recognize(other.RecordHeader[:]), errSpeaksFirst):
+	case notTLS && errors.Is(requireHTTP(recordErr.RecordHeader[:]), errSpeaksFirst):
 		return errSpeaksFirst
-	case foreign:
-		return notServed("HTTP instead of TLS")
+	case notTLS:
+		return notServedError("HTTP instead of TLS")
 	}
-	return notServed("connection closed after a request in " + protocol)
+	return notServedError("connection closed after a request in " + protocol)
 }

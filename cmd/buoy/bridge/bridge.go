@@ -28,15 +28,15 @@ import (
 // checkInterval is the shortest time between two checks while the bridge is at rest.
 const checkInterval = time.Second
 
-// stopTimeout is how long relayed connections may continue after Run was asked to end.
+// stopTimeout is how long relayed connections may continue after the context of Run has ended.
 const stopTimeout = 10 * time.Second
 
 // Status is the state of the bridge.
 type Status struct {
 	Mode          Mode      // what happens to new connections
-	Since         time.Time // of the mode
-	Target        string    // the balancer that gets the next connection; "": none
-	Active, Total int64     // relayed connections: now, since the start
+	Since         time.Time // when the mode began
+	Target        string    // the balancer that gets the next connection; "" if there is none
+	Active, Total int64     // the connections that are relayed now, and all since the start
 	Ready         bool      // every service port has reached another balancer within the last 30 s
 }
 
@@ -50,41 +50,44 @@ type Bridge struct {
 	targets   *targets
 	relay     *relay
 
-	switched  chan struct{}                    // has room for one: the mode has changed
-	arrived   chan struct{}                    // has room for one: a client has come, and the last look had found none
-	decision  atomic.Pointer[decision]         // of the goroutine that runs decide
-	ports     atomic.Pointer[[]uint16]         // on which HAProxy serves clients
-	local     atomic.Pointer[[]netip.Addr]     // of the floating IPs on this machine, as far as they are known
-	updating  sync.Mutex                       // held while clients changes
-	clients   atomic.Pointer[[]netip.AddrPort] // where clients of this machine connect: local with ports
-	elsewhere atomic.Bool                      // other machines have all addresses
-	condemned atomic.Bool                      // the daemon's checks say that this node cannot serve
+	switched        chan struct{}                    // signals that the mode has changed
+	clientCame      chan struct{}                    // signals the first client after a quiet period
+	decision        atomic.Pointer[decision]         // written only by runSwitchLoop
+	ports           atomic.Pointer[[]uint16]         // the ports on which HAProxy serves clients
+	localAddrs      atomic.Pointer[[]netip.Addr]     // the local addresses of the floating IPs, as far as they are known
+	clientAddrsMu   sync.Mutex                       // held while clientAddrs changes
+	clientAddrs     atomic.Pointer[[]netip.AddrPort] // where clients connect: each local address with each port
+	heldElsewhere   atomic.Bool                      // other members hold all floating IPs
+	daemonSeesFault atomic.Bool                      // the daemon's checks say that this node cannot serve
 }
 
 // New prepares the kernel and gives up all capabilities of this process. It does not use the network. The error is a
 // *SetupError.
 func New(cfg *config.Config, log hclog.Logger) (*Bridge, error) {
-	b := &Bridge{cfg: cfg, log: log, switched: make(chan struct{}, 1), arrived: make(chan struct{}, 1)}
+	b := &Bridge{cfg: cfg, log: log, switched: make(chan struct{}, 1), clientCame: make(chan struct{}, 1)}
 	b.decision.Store(&decision{mode: Off, since: time.Now()})
-	b.local.Store(new([]netip.Addr))
-	b.clients.Store(new([]netip.AddrPort))
-	if err := b.open(); err != nil {
+	b.localAddrs.Store(new([]netip.Addr))
+	b.clientAddrs.Store(new([]netip.AddrPort))
+	if err := b.setUpKernel(); err != nil {
 		return nil, errors.Join(&SetupError{err}, b.close())
 	}
-	path, checks := haproxyChecks(cfg.Checks)
+	path, checks := newHAProxyCheckers(cfg.Checks)
 	specs := wiring.Checks(nil, cfg.Checks, nil)
-	for i := range specs { // what harms clients, the detector finds sooner
+	for i := range specs { // The detector notices sooner than these checks when clients are affected.
 		specs[i].Interval = max(specs[i].Interval, checkInterval)
 	}
-	b.detector.monitor, b.detector.haproxy = healthcheck.NewMonitor(specs, nil), checks
-	b.targets = newTargets(nil, prover{path: path, lost: cfg.Bridge.ClientAddress == config.ClientAddressLost}, log)
+	b.detector.monitor = healthcheck.NewMonitor(specs, nil)
+	b.detector.haproxy = checks
+	b.targets = newTargets(nil, prober{path: path, headerOptional: cfg.Bridge.ClientAddress == config.ClientAddressLost}, log)
 	b.setPorts(slices.Clone(cfg.Ports))
-	b.relay = &relay{targets: b.targets, log: log, serves: func(a netip.AddrPort) bool { return slices.Contains(*b.clients.Load(), a) }}
+	isClientAddr := func(a netip.AddrPort) bool { return slices.Contains(*b.clientAddrs.Load(), a) }
+	b.relay = &relay{targets: b.targets, log: log, isClientAddr: isClientAddr}
 	return b, nil
 }
 
-// open does all that needs the kernel. The order counts: the program needs the listeners, and the capabilities.
-func (b *Bridge) open() error {
+// setUpKernel opens the listeners, attaches the program and drops the capabilities. The order matters: attaching needs both
+// the listeners and the capabilities.
+func (b *Bridge) setUpKernel() error {
 	if err := Check(b.cfg); err != nil {
 		return err
 	}
@@ -92,26 +95,28 @@ func (b *Bridge) open() error {
 		if !slices.ContainsFunc(b.cfg.FloatingIPs, func(ip netip.Addr) bool { return ip.Is6() == loopback.Is6() }) {
 			continue // this machine may have only one family
 		}
-		l, err := listen(netip.AddrPortFrom(loopback, 0).String())
+		l, err := listenTCP(netip.AddrPortFrom(loopback, 0).String())
 		if err != nil {
 			return err
 		}
 		b.listeners = append(b.listeners, l)
 	}
 	var err error
-	if b.program, err = attach(b.cfg.FloatingIPs, b.listeners); err != nil {
+	b.program, err = attachProgram(b.cfg.FloatingIPs, b.listeners)
+	if err != nil {
 		return err
 	}
 	if err := dropCapabilities(); err != nil {
 		return err
 	}
-	b.detector = &detector{open: map[netip.AddrPort]time.Time{}}
+	b.detector = &detector{lastOpenAt: map[netip.AddrPort]time.Time{}}
 	b.detector.sockets, err = network.OpenSockets()
 	return err
 }
 
-// listen returns a listener for the program. The kernel gives no TCP connection to a socket for MPTCP, Go's default.
-func listen(address string) (*net.TCPListener, error) {
+// listenTCP returns a listener for the program. It turns off MPTCP, Go's default, because the kernel assigns no TCP
+// connection to an MPTCP socket.
+func listenTCP(address string) (*net.TCPListener, error) {
 	var lc net.ListenConfig
 	lc.SetMultipathTCP(false)
 	l, err := lc.Listen(context.Background(), "tcp", address)
@@ -121,29 +126,29 @@ func listen(address string) (*net.TCPListener, error) {
 	return l.(*net.TCPListener), nil
 }
 
-// Run relays connections until ctx ends, and returns when those that exist have ended, or after 10 s.
+// Run relays connections until ctx ends. It returns when the remaining connections have ended, or after stopTimeout.
 func (b *Bridge) Run(ctx context.Context) error {
 	relaying, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	g, ctx := errgroup.WithContext(ctx)
 	for _, l := range b.listeners {
-		g.Go(func() error { return b.relay.accept(relaying, l) })
+		g.Go(func() error { return b.relay.acceptClients(relaying, l) })
 	}
 	g.Go(func() error { return b.detector.monitor.Run(ctx) })
-	g.Go(func() error { return b.targets.run(ctx) })
-	g.Go(func() error { return b.findProxied(ctx) })
-	g.Go(func() error { return b.follow(ctx) })
-	g.Go(func() error { return b.report(ctx) })
-	g.Go(func() error { return b.findAddresses(ctx) })
-	g.Go(func() error { return b.findPorts(ctx) })
+	g.Go(func() error { return b.targets.runProbeLoop(ctx) })
+	g.Go(func() error { return b.trackProxiedPorts(ctx) })
+	g.Go(func() error { return b.pollDaemonStatus(ctx) })
+	g.Go(func() error { return b.reportToDaemon(ctx) })
+	g.Go(func() error { return b.resolveLocalAddrs(ctx) })
+	g.Go(func() error { return b.trackPorts(ctx) })
 	g.Go(func() error { return b.checkNamespace(ctx) })
-	g.Go(b.noteClients)
+	g.Go(b.forwardClientEvents)
 	g.Go(func() error {
-		b.decide(ctx)
+		b.runSwitchLoop(ctx)
 		return b.close() // from here on HAProxy gets new connections
 	})
 	err := g.Wait()
-	b.relay.wait(stopTimeout)
+	b.relay.waitForConnections(stopTimeout)
 	return err
 }
 
@@ -151,7 +156,7 @@ func (b *Bridge) Run(ctx context.Context) error {
 func (b *Bridge) close() error {
 	var errs []error
 	if b.program != nil {
-		errs = append(errs, b.program.link.Close(), b.program.arrivals.Close())
+		errs = append(errs, b.program.link.Close(), b.program.clientEvents.Close())
 	}
 	for _, l := range b.listeners {
 		errs = append(errs, l.Close())
@@ -159,13 +164,13 @@ func (b *Bridge) close() error {
 	return errors.Join(errs...)
 }
 
-// decide switches the program whenever HAProxy here or the targets change, until ctx ends.
-func (b *Bridge) decide(ctx context.Context) {
+// runSwitchLoop switches the program on or off after each change of the local HAProxy or of the targets, until ctx ends.
+func (b *Bridge) runSwitchLoop(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var arrival time.Time // when a look last found that a client had come
+	var lastClientAt time.Time // when the loop last found that a client had come
 	for {
-		processors := 1 // Go's scheduler then wakes fewer threads
+		processors := 1 // with one processor, Go's scheduler wakes fewer threads at rest
 		if b.decision.Load().mode == On || b.relay.active.Load() > 0 {
 			processors = runtime.NumCPU()
 		}
@@ -174,47 +179,49 @@ func (b *Bridge) decide(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-b.detector.monitor.Changes():
-		case <-b.arrived:
+		case <-b.clientCame:
 		case <-timer.C:
 		}
 		old := *b.decision.Load()
 		var watched []netip.AddrPort
-		if !b.elsewhere.Load() || old.mode != Off {
-			watched = *b.clients.Load()
+		if !b.heldElsewhere.Load() || old.mode != Off {
+			watched = *b.clientAddrs.Load()
 		}
-		reason := b.detector.down(ctx, watched, old.mode != Off, b.condemned.Load())
-		next := old.next(reason != "", len(b.targets.at(*b.ports.Load()...)) > 0, time.Now())
+		reason := b.detector.detectFailure(ctx, watched, old.mode != Off, b.daemonSeesFault.Load())
+		next := old.afterCheck(reason != "", len(b.targets.findForPorts(*b.ports.Load()...)) > 0, time.Now())
 		if ctx.Err() != nil {
 			return
 		}
 		b.decision.Store(&next)
 		if next.mode != old.mode {
-			b.program.set(next.mode == On)
+			b.program.setEnabled(next.mode == On)
 			select {
 			case b.switched <- struct{}{}:
 			default:
 			}
 			b.logSwitch(old, reason)
 		}
-		if b.program.clientCame() || next.mode != Off {
-			arrival = time.Now()
+		if b.program.takeClientFlag() || next.mode != Off {
+			lastClientAt = time.Now()
 		} else {
-			b.program.awaitClient()
+			b.program.signalNextClient()
 		}
-		timer.Reset(b.detector.pause(time.Since(arrival)))
+		timer.Reset(b.detector.nextPollDelay(time.Since(lastClientAt)))
 	}
 }
 
-// noteClients signals each client that the program reports, until the program is closed.
-func (b *Bridge) noteClients() error {
+// forwardClientEvents signals each client that the program reports, until the program is closed.
+func (b *Bridge) forwardClientEvents() error {
 	for {
-		if _, err := b.program.arrivals.Read(); errors.Is(err, ringbuf.ErrClosed) {
+		_, err := b.program.clientEvents.Read()
+		if errors.Is(err, ringbuf.ErrClosed) {
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return fmt.Errorf("wait for clients: %w", err)
 		}
 		select {
-		case b.arrived <- struct{}{}:
+		case b.clientCame <- struct{}{}:
 		default:
 		}
 	}
@@ -237,24 +244,25 @@ func (b *Bridge) logSwitch(old decision, reason string) {
 // Status returns the present state.
 func (b *Bridge) Status() Status {
 	d := b.decision.Load()
-	s := Status{Mode: d.mode, Since: d.since, Active: b.relay.active.Load(), Total: b.relay.total.Load(), Ready: b.targets.ready()}
-	if found := b.targets.at(*b.ports.Load()...); len(found) > 0 {
+	s := Status{Mode: d.mode, Since: d.since, Active: b.relay.active.Load(), Total: b.relay.total.Load(), Ready: b.targets.isReady()}
+	if found := b.targets.findForPorts(*b.ports.Load()...); len(found) > 0 {
 		s.Target = found[0].name
 	}
 	return s
 }
 
-// follow reads from the local daemon who the other balancers are. Without the daemon, the last answer counts.
-func (b *Bridge) follow(ctx context.Context) error {
+// pollDaemonStatus reads the other balancers and this node's state from the local daemon, until ctx ends. While the daemon
+// does not answer, its last answer stays in effect.
+func (b *Bridge) pollDaemonStatus(ctx context.Context) error {
 	daemon := api.NewLocal(b.cfg.Socket)
 	var peers []peer
 	for {
 		if s, err := daemon.Status(ctx); err == nil {
-			peers = peersIn(s, peers)
-			b.targets.set(peers)
+			peers = rankPeers(s, peers)
+			b.targets.setPeers(peers)
 			self, _ := s.Member(s.Self)
-			b.condemned.Store(self.State == view.StateFault)
-			b.elsewhere.Store(!slices.ContainsFunc(s.Addresses, func(ip view.Address) bool {
+			b.daemonSeesFault.Store(self.State == view.StateFault)
+			b.heldElsewhere.Store(!slices.ContainsFunc(s.Addresses, func(ip view.Address) bool {
 				return ip.Holder == s.Self || ip.Holder == ""
 			}))
 		}

@@ -7,16 +7,17 @@
 // If this process ends in any way, the kernel removes the program.
 //
 //	detector.go   does HAProxy here serve? The daemon's checks, the listening sockets, a quick request
-//	targets.go    the ports of other balancers: from the daemon's status, each tested by a request after a change (prove.go)
-//	state.go      off, on or impossible: a pure function of the two
-//	bridge.go     the one goroutine that asks the three and switches the program
+//	targets.go    the ports of other balancers: from the daemon's status, each probed after a change
+//	results.go    when each port is probed (probe.go), and what the probe has shown
+//	state.go      off, on or impossible: a pure function of the detector's result and the targets
+//	bridge.go     the one goroutine that combines all this and switches the program
 //	relay.go      copies between a client and a target
 //
 // The bridge knows nothing of leaders and holders. It may act on a suspicion: only the cloud sends packets for the
 // floating IP, and one connection through another balancer does no harm.
 //
 // At rest this process sleeps most of the time. The program in the kernel wakes it up for a client, after which the
-// listening sockets are read every 20 ms as long as more clients come, and then less and less often.
+// detector reads the listening sockets every 20 ms as long as more clients come, and then less and less often.
 //
 // New gives up all capabilities of the process.
 package bridge

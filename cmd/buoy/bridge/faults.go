@@ -10,20 +10,20 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// faultDelay is how long a port must have failed its tests before the daemon is told. A restart of HAProxy takes less.
+// faultDelay is how long a port must have failed its probes before the daemon is told. A restart of HAProxy takes less.
 const faultDelay = 10 * time.Second
 
-// faults returns the first port of each healthy peer to which clients have not been relayable for faultDelay.
-func (t *targets) faults(now time.Time) (found []fsm.RelayFault) {
+// findFaults returns, for each healthy peer, the first port to which the bridge has been unable to relay for faultDelay.
+func (t *targets) findFaults(now time.Time) (found []fsm.RelayFault) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, peer := range t.peers {
-		if !peer.healthy || peer.unserved { // The status says already what is wrong there.
+		if !peer.healthy || peer.clientsFail { // The status says already what is wrong there.
 			continue
 		}
 		for _, port := range t.ports {
 			address := netip.AddrPortFrom(peer.address, port)
-			if p := t.proofs[address]; p.isFault(now) {
+			if p := t.results[address]; p.isFault(now) {
 				text, _ := remedy.Split(p.err)
 				found = append(found, fsm.RelayFault{Member: peer.name, At: address, Kind: classifyFault(p.err), Error: text})
 				break
@@ -35,7 +35,7 @@ func (t *targets) faults(now time.Time) (found []fsm.RelayFault) {
 
 // isFault reports whether the port has failed for long enough. A port that has never answered a request may speak a protocol
 // that the bridge cannot relay, and nobody can repair that.
-func (p proof) isFault(now time.Time) bool {
+func (p probeResult) isFault(now time.Time) bool {
 	if p.failingSince.IsZero() || now.Sub(p.failingSince) < faultDelay {
 		return false
 	}

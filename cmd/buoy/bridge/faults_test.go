@@ -26,16 +26,16 @@ func TestFaults(t *testing.T) {
 		"a new rule rejects":    {[]error{nil, ErrNotServed}, fsm.RelayNotServed},
 		"a port for a database": {[]error{ErrNotServed}, ""},
 	} {
-		all := newTargets([]uint16{at.Port()}, prover{}, hclog.NewNullLogger())
-		all.set([]peer{{name: "lb2", address: at.Addr(), healthy: true}})
+		all := newTargets([]uint16{at.Port()}, prober{}, hclog.NewNullLogger())
+		all.setPeers([]peer{{name: "lb2", address: at.Addr(), healthy: true}})
 		began := time.Now()
 		for _, err := range test.results {
-			all.record(at, dialect{}, err)
+			all.recordResult(at, dialect{}, err)
 		}
-		if early := all.faults(began); len(early) > 0 {
+		if early := all.findFaults(began); len(early) > 0 {
 			t.Errorf("%s: at once: %+v", name, early)
 		}
-		if got := append(all.faults(time.Now().Add(faultDelay)), fsm.RelayFault{})[0]; got.Kind != test.want {
+		if got := append(all.findFaults(time.Now().Add(faultDelay)), fsm.RelayFault{})[0]; got.Kind != test.want {
 			t.Errorf("%s: %+v, want %q", name, got, test.want)
 		}
 	}

@@ -11,33 +11,35 @@ import (
 
 const (
 	// staleAfter is the age from which a reading of the activity proves nothing about the last moments.
-	staleAfter = 3 * pace
-	// blindAnswer is how long HAProxy may take where /proc does not show whether it is busy.
-	blindAnswer = 500 * time.Millisecond
+	staleAfter = 3 * pollInterval
+	// blindCheckTimeout is how long HAProxy may take to answer if /proc does not show whether it is busy.
+	blindCheckTimeout = 500 * time.Millisecond
 )
 
-// observer tells a HAProxy that hangs from one that is busy: while clients wait, the threads of the first do not run.
-type observer struct {
-	pid  int // of the worker; 0: not known yet
+// activityObserver distinguishes a hung HAProxy from a busy HAProxy: the threads of a hung process do not run while clients
+// wait.
+type activityObserver struct {
+	pid  int // the worker's process ID; 0 if it is not known yet
 	last healthcheck.Activity
-	at   time.Time // of last
+	at   time.Time // when last was read
 }
 
-// working is what an observer says about the time since its last look.
-type working int
+// activityState is what a process has done since the previous sample of an activityObserver.
+type activityState int
 
 const (
-	unknown working = iota // this look is the first one for a while
-	idle                   // no thread has run or waited for a processor
+	unknown activityState = iota // there is no recent sample to compare with
+	idle                         // no thread has run or waited for a processor
 	busy
-	ended  // the process; perhaps another one serves by now
-	hidden // /proc does not show it
+	ended  // the process has ended; a new process may serve by now
+	hidden // /proc does not show the process
 )
 
-// look reads the activity of the process pid.
-func (o *observer) look(pid int, now time.Time) working {
+// sampleActivity reads the activity of the process pid, and compares it with the previous sample.
+func (o *activityObserver) sampleActivity(pid int, now time.Time) activityState {
 	a, err := healthcheck.ReadActivity(pid)
-	old, fresh := o.last, o.pid == pid && now.Sub(o.at) < staleAfter
+	old := o.last
+	fresh := o.pid == pid && now.Sub(o.at) < staleAfter
 	o.pid, o.last, o.at = pid, a, now
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && pid != 0:
@@ -54,22 +56,22 @@ func (o *observer) look(pid int, now time.Time) working {
 	return idle
 }
 
-// load shows whether a process has so much to do that it should not be disturbed.
-type load struct {
+// cpuLoad shows whether a process is so busy that the detector should poll less often.
+type cpuLoad struct {
 	used time.Duration // the processor time of all its threads
-	at   time.Time     // of used
+	at   time.Time     // when used was read
 	high bool
 }
 
-// measure sets high if the process pid has used an eighth of a processor or more since the last measurement.
-func (l *load) measure(pid int, now time.Time) {
+// measureProcess sets high if the process pid has used an eighth of a processor or more since the last measurement.
+func (l *cpuLoad) measureProcess(pid int, now time.Time) {
 	passed := now.Sub(l.at)
-	if passed < busyPace {
+	if passed < busyPollInterval {
 		return
 	}
 	var clock unix.Timespec
 	if pid == 0 || unix.ClockGettime(processClock(pid), &clock) != nil {
-		*l = load{}
+		*l = cpuLoad{}
 		return
 	}
 	used := time.Duration(clock.Nano())

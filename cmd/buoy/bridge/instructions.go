@@ -21,16 +21,16 @@ const (
 
 // Offsets in the control map.
 const (
-	offsetOn        = 0 // this process gets new connections
-	offsetAwaiting  = 4 // it wants to know of the next client (nextClient…); the program resets this
+	offsetOn        = 0 // 1 while the bridge gets new connections
+	offsetAwaiting  = 4 // how to report the next client (see below); the program resets the word to 0
 	offsetPorts     = 8
 	offsetAddresses = offsetPorts + 4*maxPorts
 )
 
 // The values at offsetAwaiting.
 const (
-	nextClientNoted  = 1 // by the reset only
-	nextClientSignal = 2 // wakes this process
+	nextClientNoted  = 1 // the program only resets the word
+	nextClientSignal = 2 // the program also wakes this process
 )
 
 // The registers that hold the packet's description and the control words throughout.
@@ -39,9 +39,9 @@ const (
 	words  = asm.R7
 )
 
-// instructions returns the program for these addresses. Only their families count: the control map has the values. At "pass"
-// the kernel continues as without the program.
-func instructions(addresses []netip.Addr, control, sockets, arrivals int) asm.Instructions {
+// buildInstructions returns the eBPF code for these addresses. The code depends only on their families, because the control
+// map has the values. At the label "pass", the kernel continues as it would without the program.
+func buildInstructions(addresses []netip.Addr, control, sockets, arrivals int) asm.Instructions {
 	const family, socket = asm.R8, asm.R9
 	const drop, pass = 0, 1 // the program's results
 	const keyOffset = -4    // on the stack
@@ -54,14 +54,16 @@ func instructions(addresses []netip.Addr, control, sockets, arrivals int) asm.In
 		asm.LoadMem(asm.R1, packet, offsetLocalPort, asm.Word),
 	}
 	for i := range maxPorts {
-		code = append(code, asm.LoadMem(asm.R2, words, int16(offsetPorts+4*i), asm.Word), asm.JEq.Reg(asm.R1, asm.R2, label(0)))
+		code = append(code,
+			asm.LoadMem(asm.R2, words, int16(offsetPorts+4*i), asm.Word),
+			asm.JEq.Reg(asm.R1, asm.R2, formatAddressLabel(0)))
 	}
 	code = append(code, asm.Ja.Label("pass"))
 	for i, a := range addresses {
-		code = append(code, match(i, a.Is6(), family)...)
+		code = append(code, buildAddressMatch(i, a.Is6(), family)...)
 	}
 	return append(code,
-		asm.Ja.Label("pass").WithSymbol(label(len(addresses))),
+		asm.Ja.Label("pass").WithSymbol(formatAddressLabel(len(addresses))),
 
 		asm.LoadMem(asm.R1, words, offsetOn, asm.Word).WithSymbol("ours"),
 		asm.JEq.Imm(asm.R1, 0, "report"),
@@ -104,22 +106,22 @@ func instructions(addresses []netip.Addr, control, sockets, arrivals int) asm.In
 	)
 }
 
-// label returns the name of the code for address i.
-func label(i int) string { return fmt.Sprintf("address%d", i) }
+// formatAddressLabel returns the name of the code for address i.
+func formatAddressLabel(i int) string { return fmt.Sprintf("address%d", i) }
 
-// match continues at "ours" if the packet is for address i, except if it also comes from there: that is a health check
-// of this machine, for HAProxy.
-func match(i int, ipv6 bool, family asm.Register) asm.Instructions {
+// buildAddressMatch returns code that jumps to "ours" if the packet is for address i. A packet that also comes from that
+// address passes, because it is a health check of this machine and must reach HAProxy.
+func buildAddressMatch(i int, ipv6 bool, family asm.Register) asm.Instructions {
 	number, size, local, remote := int32(unix.AF_INET), 4, offsetLocalIP4, offsetRemoteIP4
 	if ipv6 {
 		number, size, local, remote = unix.AF_INET6, 16, offsetLocalIP6, offsetRemoteIP6
 	}
-	code := asm.Instructions{asm.JNE.Imm(family, number, label(i+1)).WithSymbol(label(i))}
+	code := asm.Instructions{asm.JNE.Imm(family, number, formatAddressLabel(i+1)).WithSymbol(formatAddressLabel(i))}
 	for k := 0; k < size; k += 4 {
 		code = append(code,
 			asm.LoadMem(asm.R1, packet, int16(local+k), asm.Word),
 			asm.LoadMem(asm.R2, words, int16(offsetAddresses+slotSize*i+k), asm.Word),
-			asm.JNE.Reg(asm.R1, asm.R2, label(i+1)))
+			asm.JNE.Reg(asm.R1, asm.R2, formatAddressLabel(i+1)))
 	}
 	for k := 0; k < size; k += 4 {
 		code = append(code,

@@ -207,15 +207,15 @@ func TestE2ENoCapabilitiesRemain(t *testing.T) {
 func (s *site) attach() *program {
 	var p *program
 	s.must(s.lb1.Do(func() error {
-		l, err := listen("127.0.0.1:0")
+		l, err := listenTCP("127.0.0.1:0")
 		if err != nil {
 			return err
 		}
 		s.t.Cleanup(func() { l.Close() })
-		p, err = attach([]netip.Addr{netip.MustParseAddr(anchor)}, []*net.TCPListener{l})
+		p, err = attachProgram([]netip.Addr{netip.MustParseAddr(anchor)}, []*net.TCPListener{l})
 		return err
 	}))
-	p.serve(0, netip.MustParseAddr(anchor))
+	p.setLocalAddr(0, netip.MustParseAddr(anchor))
 	p.setPorts([]uint16{80})
 	return p
 }
@@ -225,31 +225,31 @@ func TestAwaitClient(t *testing.T) {
 	s := newNetwork(t)
 	p := s.attach()
 	defer p.link.Close()
-	defer p.arrivals.Close()
+	defer p.clientEvents.Close()
 	connect := func(port string) { // nothing listens there
 		if c, err := s.dial(s.client, anchor+port); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Fatalf("connect to %s: %v, %v; want a refusal", port, c, err)
 		}
 	}
 	for range 3 {
-		p.awaitClient()
+		p.signalNextClient()
 		connect(":81")
-		if n := p.arrivals.AvailableBytes(); n > 0 {
+		if n := p.clientEvents.AvailableBytes(); n > 0 {
 			t.Errorf("%d bytes for another port", n)
 		}
 		connect(":80")
 		connect(":80")
-		p.arrivals.SetDeadline(time.Now().Add(patience))
-		_, err := p.arrivals.Read()
+		p.clientEvents.SetDeadline(time.Now().Add(patience))
+		_, err := p.clientEvents.Read()
 		s.must(err)
-		if n := p.arrivals.AvailableBytes(); n > 0 {
+		if n := p.clientEvents.AvailableBytes(); n > 0 {
 			t.Errorf("%d bytes for the second client", n)
 		}
 		for _, port := range []string{":81", ":80"} {
-			p.clientCame()
+			p.takeClientFlag()
 			connect(port)
-			if came := p.clientCame(); came != (port == ":80") || p.arrivals.AvailableBytes() > 0 {
-				t.Errorf("after a client at %s: clientCame = %v, and %d bytes", port, came, p.arrivals.AvailableBytes())
+			if came := p.takeClientFlag(); came != (port == ":80") || p.clientEvents.AvailableBytes() > 0 {
+				t.Errorf("after a client at %s: takeClientFlag = %v, and %d bytes", port, came, p.clientEvents.AvailableBytes())
 			}
 		}
 	}
@@ -259,7 +259,7 @@ func TestAwaitClient(t *testing.T) {
 func TestGarbageCollection(t *testing.T) {
 	s := newNetwork(t)
 	p := s.attach()
-	p.set(true)
+	p.setEnabled(true)
 	for range 3 {
 		runtime.GC()
 		time.Sleep(10 * time.Millisecond) // for finalizers
@@ -356,7 +356,7 @@ func TestE2ELocalPortsRunOut(t *testing.T) {
 // TestSetupErrors say what to do.
 func TestSetupErrors(t *testing.T) {
 	for want, err := range map[string]error{
-		"needs Linux 5.9 or newer": explain("load the program", fmt.Errorf("load program: %w", syscall.EINVAL)),
+		"needs Linux 5.9 or newer": explainKernelError("load the program", fmt.Errorf("load program: %w", syscall.EINVAL)),
 		"this node is a witness":   Check(&config.Config{Node: config.Node{Role: config.RoleWitness}}),
 		"with provider layer2":     Check(&config.Config{Provider: config.Provider{Layer2: &config.Layer2{}}, Ports: []uint16{80}}),
 		"ports: missing; required": Check(&config.Config{}),

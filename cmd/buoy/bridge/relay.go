@@ -16,84 +16,86 @@ import (
 )
 
 const (
-	maxConnections = 30_000                // each takes two files; LimitNOFILE= of the unit is 65536
-	dialTimeout    = 2 * time.Second       // a lost packet is sent again after 1 s
-	dialStagger    = 30 * time.Millisecond // after which the next target is tried as well
-	bufferSize     = 16 << 10
-	acceptPause    = 10 * time.Millisecond
+	maxConnections   = 30_000                // each takes two files; LimitNOFILE= of the unit is 65536
+	dialTimeout      = 2 * time.Second       // a lost packet is sent again after 1 s
+	dialStagger      = 30 * time.Millisecond // after this time, the next target is tried as well
+	bufferSize       = 16 << 10
+	acceptRetryDelay = 10 * time.Millisecond
 )
 
 // relay connects clients to a target.
 type relay struct {
 	targets *targets
-	// serves reports whether clients of this machine connect to address.
-	serves func(address netip.AddrPort) bool
-	log    hclog.Logger
+	// isClientAddr reports whether clients of this machine connect to address.
+	isClientAddr func(address netip.AddrPort) bool
+	log          hclog.Logger
 
 	running               sync.WaitGroup
 	active, total, failed atomic.Int64
-	complained            atomic.Int64 // when complain last logged, in Unix seconds
+	warnedAt              atomic.Int64 // when warnRateLimited last logged, in Unix seconds
 }
 
-// accept relays the connections of l until it is closed.
-func (r *relay) accept(ctx context.Context, l *net.TCPListener) error {
+// acceptClients relays the connections of l until it is closed.
+func (r *relay) acceptClients(ctx context.Context, l *net.TCPListener) error {
 	for {
 		client, err := l.AcceptTCP()
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return nil
-		case err != nil: // no file or no memory is left
-			r.complain("cannot accept a connection", err)
-			time.Sleep(acceptPause)
+		case err != nil: // the process is out of file descriptors or memory
+			r.warnRateLimited("cannot accept a connection", err)
+			time.Sleep(acceptRetryDelay)
 		default:
-			r.running.Go(func() { r.handle(ctx, client) })
+			r.running.Go(func() { r.handleClient(ctx, client) })
 		}
 	}
 }
 
-// handle relays one client, or resets the connection.
-func (r *relay) handle(ctx context.Context, client *net.TCPConn) {
-	from, to := addressOf(client.RemoteAddr()), addressOf(client.LocalAddr())
-	if !r.serves(to) || r.targets.has(from.Addr()) {
-		reset(client) // a local user, or a loop
+// handleClient relays one client, or resets the connection.
+func (r *relay) handleClient(ctx context.Context, client *net.TCPConn) {
+	from, to := toAddrPort(client.RemoteAddr()), toAddrPort(client.LocalAddr())
+	if !r.isClientAddr(to) || r.targets.hasPeer(from.Addr()) {
+		resetConn(client) // a local user has connected to the listener, or a peer relays back to this machine
 		return
 	}
 	defer r.active.Add(-1)
 	if r.active.Add(1) > maxConnections {
-		r.complain("connection reset", errors.New("too many connections at a time"))
+		r.warnRateLimited("connection reset", errors.New("too many connections at a time"))
 		r.failed.Add(1)
-		reset(client)
+		resetConn(client)
 		return
 	}
-	server := r.dial(ctx, from, to)
+	server := r.dialBestTarget(ctx, from, to)
 	if server == nil {
 		r.failed.Add(1)
-		reset(client)
+		resetConn(client)
 		return
 	}
 	r.total.Add(1)
-	join(client, server, clientTimeout)
+	copyBothWays(client, server, clientTimeout)
 }
 
-// dial connects to the best target that answers, and sends the header of the PROXY protocol. It returns nil if there is
-// none.
-func (r *relay) dial(ctx context.Context, client, asked netip.AddrPort) *net.TCPConn {
+// dialBestTarget connects to the best target that answers, and sends the header of the PROXY protocol. It returns nil if no
+// target answers.
+func (r *relay) dialBestTarget(ctx context.Context, client, destination netip.AddrPort) *net.TCPConn {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	waiting := r.targets.at(asked.Port())
-	answers, running := make(chan *net.TCPConn), 0
+	waiting := r.targets.findForPorts(destination.Port())
+	answers := make(chan *net.TCPConn)
+	running := 0
 	for len(waiting) > 0 || running > 0 {
-		var stagger <-chan time.Time // nil: there is no other target
+		var stagger <-chan time.Time // stays nil if no target is left to try
 		if len(waiting) > 0 {
 			next := waiting[0]
-			waiting, running = waiting[1:], running+1
+			waiting = waiting[1:]
+			running++
 			go func() {
-				server := r.connect(ctx, next, client, asked)
+				server := r.dialTarget(ctx, next, client, destination)
 				select {
 				case answers <- server:
 				case <-ctx.Done():
 					if server != nil {
-						reset(server) // another one was faster
+						resetConn(server) // another target was faster
 					}
 				}
 			}()
@@ -101,7 +103,8 @@ func (r *relay) dial(ctx context.Context, client, asked netip.AddrPort) *net.TCP
 		}
 		select {
 		case server := <-answers:
-			if running--; server != nil {
+			running--
+			if server != nil {
 				return server
 			}
 		case <-stagger:
@@ -112,13 +115,13 @@ func (r *relay) dial(ctx context.Context, client, asked netip.AddrPort) *net.TCP
 	return nil
 }
 
-// connect returns a connection to t that begins with the header, or nil.
-func (r *relay) connect(ctx context.Context, t target, client, asked netip.AddrPort) *net.TCPConn {
+// dialTarget connects to t, and sends the PROXY header if t needs it. After a failure it records the cause and returns nil.
+func (r *relay) dialTarget(ctx context.Context, t target, client, destination netip.AddrPort) *net.TCPConn {
 	var dialer net.Dialer
 	began := time.Now()
 	conn, err := dialer.DialContext(ctx, "tcp", t.address.String())
 	if err == nil && t.header {
-		if _, err = conn.Write(proxyHeader(client, asked)); err != nil {
+		if _, err = conn.Write(buildProxyHeader(client, destination)); err != nil {
 			conn.Close()
 		}
 	}
@@ -126,41 +129,43 @@ func (r *relay) connect(ctx context.Context, t target, client, asked netip.AddrP
 	case err == nil:
 		return conn.(*net.TCPConn)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		r.complain("connection not relayed", errors.New("all local ports are in use: set net.ipv4.tcp_tw_reuse=1"))
+		r.warnRateLimited("connection not relayed", errors.New("all local ports are in use: set net.ipv4.tcp_tw_reuse=1"))
 	case errors.Is(err, syscall.ECONNREFUSED):
-		r.targets.fail(t.address, err)
+		r.targets.recordDialError(t.address, err)
 	case !errors.Is(err, context.Canceled) || time.Since(began) >= dialStagger:
-		r.targets.late(t.address)
+		r.targets.markSlow(t.address)
 	}
 	return nil
 }
 
-// complain logs a problem that many connections have in common, at most once a second.
-func (r *relay) complain(what string, err error) {
+// warnRateLimited logs a problem that many connections have in common, at most once a second.
+func (r *relay) warnRateLimited(what string, err error) {
 	now := time.Now().Unix()
-	if r.complained.Swap(now) != now {
+	if r.warnedAt.Swap(now) != now {
 		r.log.Warn(what, "error", err, "active", r.active.Load())
 	}
 }
 
-// buffers are *[]byte. io.Copy without one would use pipes, and four files more for each connection.
-var buffers = sync.Pool{New: func() any { b := make([]byte, bufferSize); return &b }}
+// buffers holds values of type *[]byte. Without a buffer, io.Copy would use pipes, which take four more files for each
+// connection.
+var buffers = sync.Pool{New: func() any { return new(make([]byte, bufferSize)) }}
 
-// join copies both ways until both sides have ended. An error resets both, and so does watch.
-func join(client, server *net.TCPConn, timeout time.Duration) {
+// copyBothWays copies between client and server until both sides have ended. It resets both connections after an error, or
+// when watchConnections finds that a side is lost.
+func copyBothWays(client, server *net.TCPConn, timeout time.Duration) {
 	ended := make(chan struct{})
 	defer close(ended)
-	go watch(client, server, timeout, ended)
+	go watchConnections(client, server, timeout, ended)
 	var answers sync.WaitGroup
-	answers.Go(func() { transfer(client, server) })
-	transfer(server, client)
+	answers.Go(func() { copyOneWay(client, server) })
+	copyOneWay(server, client)
 	answers.Wait()
-	_ = client.Close() // which fails after a reset
+	_ = client.Close() // Close fails after a reset
 	_ = server.Close()
 }
 
-// transfer copies from src to dst, and passes on how src ends.
-func transfer(dst, src *net.TCPConn) {
+// copyOneWay copies from src to dst. It passes the end of src on as a half-close, and an error as a reset.
+func copyOneWay(dst, src *net.TCPConn) {
 	buffer := buffers.Get().(*[]byte)
 	defer buffers.Put(buffer)
 	_, err := io.CopyBuffer(struct{ io.Writer }{dst}, struct{ io.Reader }{src}, *buffer)
@@ -168,26 +173,29 @@ func transfer(dst, src *net.TCPConn) {
 		err = dst.CloseWrite()
 	}
 	if err != nil {
-		reset(dst)
-		reset(src)
+		resetConn(dst)
+		resetConn(src)
 	}
 }
 
-// reset closes a connection so that the other side gets an error.
-func reset(c *net.TCPConn) {
-	_ = c.SetLinger(0) // both fail if the connection has ended
+// resetConn closes a connection so that the other side gets an error.
+func resetConn(c *net.TCPConn) {
+	_ = c.SetLinger(0) // both calls fail if the connection has ended
 	_ = c.Close()
 }
 
-func addressOf(a net.Addr) netip.AddrPort {
+func toAddrPort(a net.Addr) netip.AddrPort {
 	ap := a.(*net.TCPAddr).AddrPort()
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())
 }
 
-// wait returns when no connection is relayed any more, or after timeout.
-func (r *relay) wait(timeout time.Duration) {
+// waitForConnections returns when no connection is relayed any more, or after timeout.
+func (r *relay) waitForConnections(timeout time.Duration) {
 	done := make(chan struct{})
-	go func() { r.running.Wait(); close(done) }()
+	go func() {
+		r.running.Wait()
+		close(done)
+	}()
 	select {
 	case <-done:
 	case <-time.After(timeout):
@@ -195,8 +203,8 @@ func (r *relay) wait(timeout time.Duration) {
 	}
 }
 
-// signature begins each header of version 2 of the PROXY protocol.
-const signature = "\r\n\r\n\x00\r\nQUIT\n"
+// proxySignature begins each header of version 2 of the PROXY protocol.
+const proxySignature = "\r\n\r\n\x00\r\nQUIT\n"
 
 const (
 	commandLocal = 0x20 // a connection of the sender itself
@@ -206,10 +214,10 @@ const (
 )
 
 // localHeader is the header of a connection that is not on behalf of a client.
-var localHeader = []byte(signature + string([]byte{commandLocal, 0, 0, 0}))
+var localHeader = []byte(proxySignature + string([]byte{commandLocal, 0, 0, 0}))
 
-// proxyHeader tells HAProxy the addresses of a client's connection.
-func proxyHeader(client, server netip.AddrPort) []byte {
+// buildProxyHeader returns the header that tells HAProxy the addresses of a client's connection.
+func buildProxyHeader(client, server netip.AddrPort) []byte {
 	family := byte(overTCP4)
 	if client.Addr().Is6() {
 		family = overTCP6
@@ -217,7 +225,7 @@ func proxyHeader(client, server netip.AddrPort) []byte {
 	addresses := append(client.Addr().AsSlice(), server.Addr().AsSlice()...)
 	addresses = binary.BigEndian.AppendUint16(addresses, client.Port())
 	addresses = binary.BigEndian.AppendUint16(addresses, server.Port())
-	header := append([]byte(signature), commandProxy, family)
+	header := append([]byte(proxySignature), commandProxy, family)
 	header = binary.BigEndian.AppendUint16(header, uint16(len(addresses)))
 	return append(header, addresses...)
 }

@@ -12,7 +12,7 @@ import (
 // TestRelayKeepsATargetAfterATimeout: one connection without an answer does not take the port from the next client.
 func TestRelayKeepsATargetAfterATimeout(t *testing.T) {
 	r := newRelayed(t)
-	r.targets.set([]peer{{name: "lb2", address: r.target(2).Addr(), healthy: true}})
+	r.targets.setPeers([]peer{{name: "lb2", address: r.target(2).Addr(), healthy: true}})
 	busy := r.silence(2)
 	if got, err := r.answer(); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("while lb2 is silent: %q, %v; want a reset", got, err)

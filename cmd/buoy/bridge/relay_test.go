@@ -30,19 +30,19 @@ type relayed struct {
 
 func newRelayed(t *testing.T) *relayed {
 	t.Helper()
-	l, err := listen(testutil.FreePort(t).String())
+	l, err := listenTCP(testutil.FreePort(t).String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked := addressOf(l.Addr())
+	asked := toAddrPort(l.Addr())
 	r := &relayed{t: t, port: asked.Port(), relay: &relay{
-		targets: newTargets([]uint16{asked.Port()}, prover{}, hclog.NewNullLogger()), log: hclog.NewNullLogger(),
+		targets: newTargets([]uint16{asked.Port()}, prober{}, hclog.NewNullLogger()), log: hclog.NewNullLogger(),
 	}}
-	r.serves = func(a netip.AddrPort) bool { return a == asked && !r.local.Load() }
-	r.targets.set([]peer{{name: "lb2", address: r.target(2).Addr(), healthy: true}, {name: "lb3", address: r.target(3).Addr(), healthy: true}})
-	r.targets.record(r.target(2), dialect{}, nil)
-	r.targets.record(r.target(3), dialect{plain: true}, nil)
-	go r.accept(t.Context(), l)
+	r.isClientAddr = func(a netip.AddrPort) bool { return a == asked && !r.local.Load() }
+	r.targets.setPeers([]peer{{name: "lb2", address: r.target(2).Addr(), healthy: true}, {name: "lb3", address: r.target(3).Addr(), healthy: true}})
+	r.targets.recordResult(r.target(2), dialect{}, nil)
+	r.targets.recordResult(r.target(3), dialect{noHeader: true}, nil)
+	go r.acceptClients(t.Context(), l)
 	t.Cleanup(func() { l.Close() })
 	return r
 }
@@ -110,7 +110,7 @@ func TestRelayPassesHalfCloses(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer, err := io.ReadAll(c)
-	want := append(append([]byte("got "), proxyHeader(addressOf(c.LocalAddr()), addressOf(c.RemoteAddr()))...), data...)
+	want := append(append([]byte("got "), buildProxyHeader(toAddrPort(c.LocalAddr()), toAddrPort(c.RemoteAddr()))...), data...)
 	if err != nil || !bytes.Equal(answer, want) {
 		t.Errorf("%d bytes, %v; want %d", len(answer), err, len(want))
 	}
@@ -130,7 +130,7 @@ func TestRelayPassesResets(t *testing.T) {
 		}
 		c.Write([]byte("half an ans"))
 		time.Sleep(time.Millisecond)
-		reset(c)
+		resetConn(c)
 	})
 	c := r.dial()
 	c.Write([]byte("hello"))
@@ -146,11 +146,11 @@ func TestRelaySkipsDeadTargets(t *testing.T) {
 	if got, err := r.answer(); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("no target: %q, %v; want a reset", got, err)
 	}
-	if r.targets.ready() || r.failed.Load() != 1 {
-		t.Errorf("%d failed, there are targets: %v; want 1 and none", r.failed.Load(), r.targets.ready())
+	if r.targets.isReady() || r.failed.Load() != 1 {
+		t.Errorf("%d failed, there are targets: %v; want 1 and none", r.failed.Load(), r.targets.isReady())
 	}
-	r.targets.record(r.target(2), dialect{}, nil)
-	r.targets.record(r.target(3), dialect{plain: true}, nil)
+	r.targets.recordResult(r.target(2), dialect{}, nil)
+	r.targets.recordResult(r.target(3), dialect{noHeader: true}, nil)
 	r.listen(3, func(c *net.TCPConn) { io.Copy(c, c); c.Close() })
 	c := r.dial()
 	c.Write([]byte("hello"))
@@ -158,7 +158,7 @@ func TestRelaySkipsDeadTargets(t *testing.T) {
 	if got, err := io.ReadAll(c); err != nil || string(got) != "hello" {
 		t.Errorf("%q, %v; want an echo", got, err)
 	}
-	if left := r.targets.at(r.port); len(left) != 1 || left[0].name != "lb3" {
+	if left := r.targets.findForPorts(r.port); len(left) != 1 || left[0].name != "lb3" {
 		t.Errorf("targets %v, want only lb3", left)
 	}
 }
@@ -199,7 +199,7 @@ func TestRelayTriesTheNextTargetWhileOneIsSilent(t *testing.T) {
 	if got, err := r.answer(); err != nil || got != "lb3" {
 		t.Errorf("%q, %v; want lb3's answer", got, err)
 	}
-	for end := time.Now().Add(patience); r.targets.at(r.port)[0].name != "lb3"; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(patience); r.targets.findForPorts(r.port)[0].name != "lb3"; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the silent target is still the first choice")
 		}
@@ -210,11 +210,11 @@ func TestRelayTriesTheNextTargetWhileOneIsSilent(t *testing.T) {
 func TestRelayIsNoOpenRelay(t *testing.T) {
 	r := newRelayed(t)
 	r.listen(3, func(c *net.TCPConn) { c.Write([]byte("served")); c.Close() })
-	r.targets.set([]peer{{name: "lb3", address: r.target(3).Addr(), healthy: true}, {name: "lb4", address: netip.MustParseAddr("127.0.0.1")}})
+	r.targets.setPeers([]peer{{name: "lb3", address: r.target(3).Addr(), healthy: true}, {name: "lb4", address: netip.MustParseAddr("127.0.0.1")}})
 	if got, err := r.answer(); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("a member: %q, %v; want a reset", got, err)
 	}
-	r.targets.set([]peer{{name: "lb3", address: r.target(3).Addr(), healthy: true}})
+	r.targets.setPeers([]peer{{name: "lb3", address: r.target(3).Addr(), healthy: true}})
 	if got, err := r.answer(); err != nil || got != "served" {
 		t.Errorf("a client: %q, %v; want an answer", got, err)
 	}

@@ -14,15 +14,17 @@ import (
 const (
 	// reportInterval is the longest time between two reports to the daemon.
 	reportInterval = time.Second
-	// proveInterval is the same just after the bridge was switched on, until it serves: the daemon waits for that.
-	proveInterval = 20 * time.Millisecond
+	// quickReportInterval replaces reportInterval just after the bridge was switched on, until the bridge serves. The
+	// daemon waits for that report.
+	quickReportInterval = 20 * time.Millisecond
 )
 
-// report keeps the daemon informed about the bridge, so that the address stays while the bridge serves its clients. The
-// daemon notices the end of the connection.
-func (b *Bridge) report(ctx context.Context) error {
+// reportToDaemon keeps the daemon informed about the bridge, so that the address stays while the bridge serves its clients.
+// The daemon notices the end of the connection.
+func (b *Bridge) reportToDaemon(ctx context.Context) error {
 	daemon := api.NewLocal(b.cfg.Socket)
-	for warned := false; ; {
+	warned := false
+	for {
 		connected, cancel := context.WithCancel(ctx)
 		states, done := make(chan fsm.Bridge), make(chan struct{})
 		go func() {
@@ -36,7 +38,7 @@ func (b *Bridge) report(ctx context.Context) error {
 			warned = true
 			b.log.Warn("cannot ask the daemon for other balancers: buoy.service needs Group=buoy", "error", err)
 		}
-		if clock.Sleep(ctx, retryPause) != nil {
+		if clock.Sleep(ctx, retryDelay) != nil {
 			return nil
 		}
 	}
@@ -44,46 +46,50 @@ func (b *Bridge) report(ctx context.Context) error {
 
 // sendStates sends the state after each change, and every reportInterval, until ctx ends.
 func (b *Bridge) sendStates(ctx context.Context, states chan<- fsm.Bridge) {
-	var proven time.Time // since when the bridge was on when it last served a client
+	var proven time.Time // the start of the last period in mode On in which a probe got through the bridge
 	for {
-		s, serving, pause := b.Status(), false, clock.UntilNext(reportInterval)
+		s := b.Status()
+		serving := false
+		delay := clock.UntilNext(reportInterval)
 		switch s.Mode {
 		case On:
-			if serving = proven.Equal(s.Since) || b.serves(ctx); serving {
+			serving = proven.Equal(s.Since) || b.probeThroughBridge(ctx)
+			if serving {
 				proven = s.Since
 			} else if time.Since(s.Since) < reportInterval {
-				pause = proveInterval
+				delay = quickReportInterval
 			}
 		case Off: // HAProxy serves again, and the daemon's checks need longer to find out
-			serving = !proven.IsZero() && time.Since(s.Since) < b.recovery()
+			serving = !proven.IsZero() && time.Since(s.Since) < b.maxRecoveryTime()
 		case Impossible:
+			// Without a target, the bridge serves no client.
 		}
-		used := b.decision.Load().used(time.Now())
+		used := b.decision.Load().usageAt(time.Now())
 		select {
 		case states <- fsm.Bridge{
-			Ready: s.Ready && len(*b.clients.Load()) > 0, Serving: serving, Target: s.Target, Connections: s.Active,
-			Times: used.times, Lasted: used.lasted, Faults: b.targets.faults(time.Now()),
+			Ready: s.Ready && len(*b.clientAddrs.Load()) > 0, Serving: serving, Target: s.Target, Connections: s.Active,
+			Times: used.times, Lasted: used.lasted, Faults: b.targets.findFaults(time.Now()),
 		}:
 		case <-ctx.Done():
 			return
 		}
 		select {
 		case <-b.switched:
-		case <-time.After(pause):
+		case <-time.After(delay):
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// announce logs that the bridge is ready, as soon as another balancer can serve clients of each port.
-func (b *Bridge) announce(ctx context.Context) error {
-	for !b.targets.ready() {
-		if clock.Sleep(ctx, retryPause) != nil {
+// logWhenReady logs that the bridge is ready, as soon as another balancer can serve clients of each port.
+func (b *Bridge) logWhenReady(ctx context.Context) error {
+	for !b.targets.isReady() {
+		if clock.Sleep(ctx, retryDelay) != nil {
 			return nil
 		}
 	}
-	b.log.Info("bridge ready", "clients", *b.clients.Load())
+	b.log.Info("bridge ready", "clients", *b.clientAddrs.Load())
 	return nil
 }
 
@@ -93,22 +99,24 @@ type usage struct {
 	lasted time.Duration
 }
 
-// then returns u after the mode was has lasted for some time, and is has begun.
-func (u usage) then(was, is Mode, lasted time.Duration) usage {
-	if was == On {
+// afterSwitch returns u after a switch of the mode. lasted is how long the previous mode was in effect.
+func (u usage) afterSwitch(from, to Mode, lasted time.Duration) usage {
+	if from == On {
 		u.lasted += lasted
 	}
-	if is == On {
+	if to == On {
 		u.times++
 	}
 	return u
 }
 
-// used returns the usage until now.
-func (d decision) used(now time.Time) usage { return d.usage.then(d.mode, Off, now.Sub(d.since)) }
+// usageAt returns the usage up to now, including the current mode.
+func (d decision) usageAt(now time.Time) usage {
+	return d.usage.afterSwitch(d.mode, Off, now.Sub(d.since))
+}
 
-// recovery returns how long the daemon's checks may need to notice that HAProxy serves again.
-func (b *Bridge) recovery() time.Duration {
+// maxRecoveryTime returns how long the daemon's checks may need to notice that HAProxy serves again.
+func (b *Bridge) maxRecoveryTime() time.Duration {
 	longest := time.Duration(0)
 	for _, c := range b.cfg.Checks {
 		longest = max(longest, time.Duration(c.Rise)*c.Interval)
@@ -116,19 +124,19 @@ func (b *Bridge) recovery() time.Duration {
 	return longest + reportInterval
 }
 
-// serves reports whether a client of each port gets an answer through the bridge. The request comes from this machine's
-// private address: the program lets one from the clients' address pass to HAProxy.
-func (b *Bridge) serves(ctx context.Context) bool {
-	if !b.targets.ready() {
+// probeThroughBridge reports whether a client of each port gets an answer through the bridge. The probe comes from this
+// machine's private address, because the program passes a request from a floating IP's local address to HAProxy.
+func (b *Bridge) probeThroughBridge(ctx context.Context) bool {
+	if !b.targets.isReady() {
 		return false
 	}
-	p := prover{path: b.targets.prover.path, from: b.cfg.Node.Advertise.Addr()}
+	p := prober{path: b.targets.prober.path, from: b.cfg.Node.Advertise.Addr()}
 	answered := 0
-	for _, a := range *b.clients.Load() {
+	for _, a := range *b.clientAddrs.Load() {
 		if a.Addr().Is6() != p.from.Is6() {
 			continue // the ports are the same in both families
 		}
-		if understood, err := p.try(ctx, a, b.targets.clientDialect(a.Port())); err != nil || !understood {
+		if understood, err := p.tryDialect(ctx, a, b.targets.clientDialect(a.Port())); err != nil || !understood {
 			return false
 		}
 		answered++

@@ -19,9 +19,9 @@ func idleBridge(log *testutil.Buffer) *Bridge {
 	const port = 80
 	logger := hclog.New(&hclog.LoggerOptions{Output: log})
 	b := &Bridge{cfg: &config.Config{Ports: []uint16{port}}, log: logger, relay: &relay{}, switched: make(chan struct{}, 1)}
-	b.targets = newTargets(b.cfg.Ports, prover{}, hclog.NewNullLogger())
+	b.targets = newTargets(b.cfg.Ports, prober{}, hclog.NewNullLogger())
 	b.decision.Store(&decision{mode: Off, since: time.Now()})
-	b.clients.Store(new([]netip.AddrPort))
+	b.clientAddrs.Store(new([]netip.AddrPort))
 	return b
 }
 
@@ -46,15 +46,15 @@ func TestReadyIfClientsCanBeRelayed(t *testing.T) {
 			}
 		}
 		lb2 := netip.MustParseAddrPort("10.114.0.3:80")
-		b.targets.set([]peer{{name: "lb2", address: lb2.Addr(), healthy: true}})
+		b.targets.setPeers([]peer{{name: "lb2", address: lb2.Addr(), healthy: true}})
 		wants("nothing is known", false, false)
 		clients := []netip.AddrPort{netip.MustParseAddrPort("10.17.0.5:80")}
-		b.clients.Store(&clients)
-		go func() { _ = b.announce(t.Context()) }()
+		b.clientAddrs.Store(&clients)
+		go func() { _ = b.logWhenReady(t.Context()) }()
 		wants("lb2 is not tested", false, false)
-		b.targets.record(lb2, dialect{}, ErrNoHeader)
+		b.targets.recordResult(lb2, dialect{}, ErrNoHeader)
 		wants("lb2 lacks the line", false, false)
-		b.targets.record(lb2, dialect{}, nil)
+		b.targets.recordResult(lb2, dialect{}, nil)
 		wants("lb2 can serve", true, true)
 	})
 }
@@ -77,8 +77,8 @@ func TestUsage(t *testing.T) {
 		{time.Hour, false, true, usage{2, 8 * time.Second}},
 	} {
 		now := start.Add(step.at)
-		if d = d.next(step.down, step.target, now); d.used(now) != step.want {
-			t.Errorf("after %v: %+v, want %+v", step.at, d.used(now), step.want)
+		if d = d.afterCheck(step.down, step.target, now); d.usageAt(now) != step.want {
+			t.Errorf("after %v: %+v, want %+v", step.at, d.usageAt(now), step.want)
 		}
 	}
 }

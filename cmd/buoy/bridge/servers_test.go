@@ -42,23 +42,23 @@ func TestServersAreLeftAlone(t *testing.T) {
 		}
 	}
 	mail, web, silent := at["mail"], at["passed"], at["waits"]
-	targets := newTargets([]uint16{mail.Port(), web.Port(), silent.Port()}, prover{path: "/"}, hclog.NewNullLogger())
+	targets := newTargets([]uint16{mail.Port(), web.Port(), silent.Port()}, prober{path: "/"}, hclog.NewNullLogger())
 	now, lb2 := time.Now(), peer{name: "lb2", address: mail.Addr(), healthy: true, process: 1}
 	there := func() {
 		now = now.Add(time.Hour)
-		targets.testDue(t.Context(), now)
+		targets.probeDuePorts(t.Context(), now)
 	}
-	targets.set([]peer{lb2})
+	targets.setPeers([]peer{lb2})
 	expect("at first", there, "")
 	lb2.process++
-	targets.set([]peer{lb2})
+	targets.setPeers([]peer{lb2})
 	expect("after a reload", there, "smtp")
-	if len(targets.at(web.Port())) == 0 || len(targets.at(mail.Port(), silent.Port())) > 0 {
-		t.Errorf("the targets are not only that with TLS: %v", targets.at(targets.ports...))
+	if len(targets.findForPorts(web.Port())) == 0 || len(targets.findForPorts(mail.Port(), silent.Port())) > 0 {
+		t.Errorf("the targets are not only that with TLS: %v", targets.findForPorts(targets.ports...))
 	}
 
-	local := dialects{prover: prover{lost: true}, known: map[netip.AddrPort]dialect{}, tried: map[netip.AddrPort]int{}}
-	here := func() { local.find(t.Context(), lb2.process, []netip.AddrPort{mail, web, silent}) }
+	local := localDialects{prober: prober{headerOptional: true}, known: map[netip.AddrPort]dialect{}, tried: map[netip.AddrPort]int{}}
+	here := func() { local.findProxiedPorts(t.Context(), lb2.process, []netip.AddrPort{mail, web, silent}) }
 	expect("from here", here, "")
 	lb2.process++
 	expect("from here, after a reload", here, "smtp")

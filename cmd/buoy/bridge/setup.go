@@ -22,7 +22,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-const retryPause = time.Second
+const retryDelay = time.Second
 
 // SetupError means that the bridge cannot work on this machine. Another start would not help.
 type SetupError struct{ Err error }
@@ -44,9 +44,9 @@ func Check(cfg *config.Config) error {
 	return nil
 }
 
-// haproxyChecks returns the checks that ask HAProxy itself, and not the servers behind it, and the path of the monitor
-// URL, "/" without one.
-func haproxyChecks(checks []config.Check) (path string, found []healthcheck.Checker) {
+// newHAProxyCheckers returns the path of the monitor URL ("/" if there is none), and the checks that query HAProxy itself
+// rather than the servers behind it.
+func newHAProxyCheckers(checks []config.Check) (path string, found []healthcheck.Checker) {
 	path = "/"
 	for _, c := range checks {
 		if c.HAProxy == nil || c.Weight != 0 || c.Reverse {
@@ -60,9 +60,9 @@ func haproxyChecks(checks []config.Check) (path string, found []healthcheck.Chec
 	return path, found
 }
 
-// findAddresses tells the program the local address of each floating IP. The metadata service may not answer yet while the
-// machine boots.
-func (b *Bridge) findAddresses(ctx context.Context) error {
+// resolveLocalAddrs tells the program the local address of each floating IP. The metadata service may not answer yet while
+// the machine boots.
+func (b *Bridge) resolveLocalAddrs(ctx context.Context) error {
 	local := func(_ context.Context, ip netip.Addr) (netip.Addr, bool, error) { return ip, false, nil }
 	if b.cfg.Provider.Cloud != nil {
 		cloud, err := wiring.Metadata(b.cfg.Provider)
@@ -78,30 +78,31 @@ func (b *Bridge) findAddresses(ctx context.Context) error {
 		if err != nil {
 			b.log.Warn("local address not known yet", "floating_ip", ip, "error", err)
 		}
-		for ; err != nil; a, _, err = local(ctx, ip) {
-			if clock.Sleep(ctx, retryPause) != nil {
+		for err != nil {
+			if clock.Sleep(ctx, retryDelay) != nil {
 				return nil
 			}
+			a, _, err = local(ctx, ip)
 		}
-		b.program.serve(i, a)
-		b.local.Store(new(append(slices.Clone(*b.local.Load()), a)))
-		b.updateClients()
+		b.program.setLocalAddr(i, a)
+		b.localAddrs.Store(new(append(slices.Clone(*b.localAddrs.Load()), a)))
+		b.updateClientAddrs()
 	}
-	return b.announce(ctx)
+	return b.logWhenReady(ctx)
 }
 
-// checkNamespace returns an error if HAProxy runs in another network namespace, as soon as its socket answers.
+// checkNamespace waits until HAProxy's socket answers, and returns an error if HAProxy runs in another network namespace.
 func (b *Bridge) checkNamespace(ctx context.Context) error {
 	for _, c := range b.cfg.Checks {
 		if c.HAProxy == nil {
 			continue
 		}
 		for {
-			other, err := isolated(ctx, c.HAProxy.Socket)
+			other, err := isInOtherNamespace(ctx, c.HAProxy.Socket)
 			if other {
 				return &SetupError{errors.New("HAProxy runs in another network namespace, such as a container's, where the bridge cannot reach its connections; run it with the host's network")}
 			}
-			if err == nil || clock.Sleep(ctx, retryPause) != nil {
+			if err == nil || clock.Sleep(ctx, retryDelay) != nil {
 				break
 			}
 		}
@@ -109,8 +110,8 @@ func (b *Bridge) checkNamespace(ctx context.Context) error {
 	return nil
 }
 
-// isolated reports whether the process that listens at a unix socket is in another network namespace.
-func isolated(ctx context.Context, socket string) (bool, error) {
+// isInOtherNamespace reports whether the process that listens at a unix socket is in another network namespace.
+func isInOtherNamespace(ctx context.Context, socket string) (bool, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "unix", socket)
 	if err != nil {
@@ -122,18 +123,18 @@ func isolated(ctx context.Context, socket string) (bool, error) {
 		return false, err
 	}
 	var process *unix.Ucred
-	failed := raw.Control(func(fd uintptr) { process, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if failed != nil || err != nil {
-		return false, errors.Join(failed, err)
+	controlErr := raw.Control(func(fd uintptr) { process, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	if controlErr != nil || err != nil {
+		return false, errors.Join(controlErr, err)
 	}
-	// Each namespace has a file of its own there. Unlike ns/net, everybody may see it.
+	// net/tcp has a different inode in each namespace. Unlike ns/net, it is visible to every user.
 	own, err := os.Stat("/proc/self/net/tcp")
 	if err != nil {
 		return false, err
 	}
-	its, err := os.Stat(fmt.Sprintf("/proc/%d/net/tcp", process.Pid))
+	peer, err := os.Stat(fmt.Sprintf("/proc/%d/net/tcp", process.Pid))
 	if err != nil {
-		return false, nil // it listened for its successor, and has ended
+		return false, nil // the process that opened the socket has passed it to a successor and ended
 	}
-	return own.Sys().(*syscall.Stat_t).Ino != its.Sys().(*syscall.Stat_t).Ino, nil
+	return own.Sys().(*syscall.Stat_t).Ino != peer.Sys().(*syscall.Stat_t).Ino, nil
 }

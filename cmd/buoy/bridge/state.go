@@ -13,23 +13,23 @@ const (
 )
 
 const (
-	// shortest is how long the bridge stays on at least.
-	shortest = time.Second
-	// recovered is how many checks in a row HAProxy must pass before it gets connections again.
-	recovered = 2
+	// minOnTime is the shortest time for which the bridge stays on.
+	minOnTime = time.Second
+	// minPassedChecks is how many checks in a row HAProxy must pass before it gets connections again.
+	minPassedChecks = 2
 )
 
-// decision is the mode and what the next one depends on.
+// decision is the current mode, and the state on which the next mode depends.
 type decision struct {
 	mode   Mode
 	since  time.Time
-	passed int // checks in a row
+	passed int // how many checks in a row HAProxy has passed
 	usage  usage
 }
 
-// next returns the decision after a check at now. down means that HAProxy here does not serve, target that another
-// balancer can.
-func (d decision) next(down, target bool, now time.Time) decision {
+// afterCheck returns the decision after a check at now. down means that the local HAProxy does not serve, and hasTarget
+// that another balancer can serve.
+func (d decision) afterCheck(down, hasTarget bool, now time.Time) decision {
 	d.passed++
 	if down {
 		d.passed = 0
@@ -37,15 +37,16 @@ func (d decision) next(down, target bool, now time.Time) decision {
 	mode := d.mode
 	switch {
 	case d.mode == Off && !down:
-	case d.passed >= recovered && (d.mode == Impossible || now.Sub(d.since) >= shortest):
+		// HAProxy still serves, so the bridge stays off.
+	case d.passed >= minPassedChecks && (d.mode == Impossible || now.Sub(d.since) >= minOnTime):
 		mode = Off
-	case target:
+	case hasTarget:
 		mode = On
 	default:
 		mode = Impossible
 	}
 	if mode != d.mode {
-		d.usage = d.usage.then(d.mode, mode, now.Sub(d.since))
+		d.usage = d.usage.afterSwitch(d.mode, mode, now.Sub(d.since))
 		d.mode, d.since = mode, now
 	}
 	return d

@@ -35,7 +35,7 @@ func TestDecision(t *testing.T) {
 		d, start := decision{mode: Off}, time.Unix(1, 0)
 		for _, c := range checks {
 			before := d
-			if d = d.next(c.down, c.target, start.Add(c.at)); d.mode != c.want {
+			if d = d.afterCheck(c.down, c.target, start.Add(c.at)); d.mode != c.want {
 				t.Errorf("%s: after %v %s, want %s", name, c.at, d.mode, c.want)
 			}
 			if changed := d.mode != before.mode; changed != d.since.Equal(start.Add(c.at)) {

@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// clientTimeout ends a connection whose client no longer acknowledges data: it cannot after the address has moved.
+	// clientTimeout ends a connection whose client no longer acknowledges data, as happens after the address has moved.
 	clientTimeout = 30 * time.Second
-	// After the server has closed its connection, the client has this many times as long to take more of the data. The
-	// kernel gives a closed connection about as much.
+	// closedFactor times clientTimeout is how long a client may take no data after the server has closed its connection.
+	// The kernel gives a closed connection about as much time.
 	closedFactor = 6
 )
 
@@ -21,55 +21,57 @@ const (
 	tcpClose       = 7
 )
 
-// watch resets both connections when the client is lost or the server's connection has failed, until ended is closed. A
-// blocked write notices neither.
-func watch(client, server *net.TCPConn, timeout time.Duration, ended <-chan struct{}) {
+// watchConnections resets both connections when the client is lost or the server's connection has failed, because a blocked
+// write notices neither. It returns when ended is closed.
+func watchConnections(client, server *net.TCPConn, timeout time.Duration, ended <-chan struct{}) {
 	ticker := time.NewTicker(timeout / 6)
 	defer ticker.Stop()
-	p := progress{answered: time.Now(), took: time.Now()}
+	p := clientProgress{answeredAt: time.Now(), tookAt: time.Now()}
 	for {
 		select {
 		case <-ended:
 			return
 		case now := <-ticker.C:
-			c, _ := inspect(client)
-			s, failed := inspect(server)
-			if c != nil && s != nil && (failed || p.lost(c, s, now, timeout)) {
-				reset(client)
-				reset(server)
+			c, _ := readTCPInfo(client)
+			s, failed := readTCPInfo(server)
+			if c != nil && s != nil && (failed || p.detectLostClient(c, s, now, timeout)) {
+				resetConn(client)
+				resetConn(server)
 				return
 			}
 		}
 	}
 }
 
-// progress is what a client does with the data that the relay has for it.
-type progress struct {
-	answered time.Time // when it last had nothing to acknowledge, or did so
-	took     time.Time // when it last had nothing to take, or did so
-	acked    uint64    // bytes
+// clientProgress is what a client does with the data that the relay has for it.
+type clientProgress struct {
+	answeredAt time.Time // when the client last acknowledged data, or had nothing to acknowledge
+	tookAt     time.Time // when the client last took data of a closed server, or had none to take
+	acked      uint64    // the bytes that the client had acknowledged at tookAt
 }
 
-// lost reports whether the client has acknowledged nothing for timeout although it should have, or takes nothing of what a
-// closed server has left. A client that does not read still answers the kernel's probes; a single one may be lost.
-func (p *progress) lost(client, server *unix.TCPInfo, now time.Time, timeout time.Duration) bool {
+// detectLostClient updates p, and reports whether the client is lost: it has left data unacknowledged for timeout, or takes
+// none of the data that a closed server has left. A client that does not read still answers the kernel's window probes, of
+// which a single probe may be lost.
+func (p *clientProgress) detectLostClient(client, server *unix.TCPInfo, now time.Time, timeout time.Duration) bool {
 	unanswered := client.Probes > 1 || client.Unacked > 0 && client.Last_data_sent < client.Last_ack_recv
 	heard := now.Add(-time.Duration(client.Last_ack_recv) * time.Millisecond)
 	switch {
 	case !unanswered:
-		p.answered = now
-	case heard.After(p.answered):
-		p.answered = heard
+		p.answeredAt = now
+	case heard.After(p.answeredAt):
+		p.answeredAt = heard
 	}
-	owes := server.State == tcpClose || server.State != tcpEstablished && client.Unacked+client.Notsent_bytes > 0
-	if !owes || client.Bytes_acked != p.acked {
-		p.took, p.acked = now, client.Bytes_acked
+	dataLeft := server.State == tcpClose || server.State != tcpEstablished && client.Unacked+client.Notsent_bytes > 0
+	if !dataLeft || client.Bytes_acked != p.acked {
+		p.tookAt, p.acked = now, client.Bytes_acked
 	}
-	return now.Sub(p.answered) >= timeout || now.Sub(p.took) >= closedFactor*timeout
+	return now.Sub(p.answeredAt) >= timeout || now.Sub(p.tookAt) >= closedFactor*timeout
 }
 
-// inspect returns what the kernel knows about c, nil if c is closed, and whether the other side has reset it or is gone.
-func inspect(c *net.TCPConn) (info *unix.TCPInfo, failed bool) {
+// readTCPInfo returns the kernel's information about c, or nil if c is closed. failed reports whether the other side has
+// reset the connection or is gone.
+func readTCPInfo(c *net.TCPConn) (info *unix.TCPInfo, failed bool) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return nil, false
@@ -78,7 +80,7 @@ func inspect(c *net.TCPConn) (info *unix.TCPInfo, failed bool) {
 		info, _ = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 		if info != nil && info.State == tcpClose {
 			errno, _ := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_ERROR)
-			failed = errno != 0 && unix.Errno(errno) != unix.EPIPE // that is a reset after the end of the data
+			failed = errno != 0 && unix.Errno(errno) != unix.EPIPE // EPIPE means a reset after the end of the data
 		}
 	})
 	return info, failed

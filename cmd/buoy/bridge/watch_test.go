@@ -36,7 +36,7 @@ func blocked(t *testing.T) (client, relays, server *net.TCPConn) {
 	t.Helper()
 	relays, client = pair(t)
 	toServer, server := pair(t)
-	go join(relays, toServer, 300*time.Millisecond)
+	go copyBothWays(relays, toServer, 300*time.Millisecond)
 	go func() {
 		server.Write(make([]byte, manyBytes))
 		server.CloseWrite()
@@ -47,7 +47,7 @@ func blocked(t *testing.T) (client, relays, server *net.TCPConn) {
 func waitInfo(t *testing.T, what string, c *net.TCPConn, done func(*unix.TCPInfo) bool) {
 	t.Helper()
 	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
-		info, _ := inspect(c)
+		info, _ := readTCPInfo(c)
 		if info != nil && done(info) {
 			return
 		}
@@ -78,7 +78,7 @@ func TestLostClientsAreReset(t *testing.T) {
 func TestClientsEndWithTheServer(t *testing.T) {
 	client, relays, server := blocked(t)
 	waitInfo(t, "a blocked write", relays, func(i *unix.TCPInfo) bool { return i.Notsent_bytes > 0 })
-	reset(server)
+	resetConn(server)
 	waitInfo(t, "the client's connection to end", client, func(i *unix.TCPInfo) bool { return i.State == tcpClose })
 }
 
@@ -99,9 +99,9 @@ func TestProgress(t *testing.T) {
 		"never reads the rest":      {unix.TCPInfo{Notsent_bytes: 1}, closeWait, closedFactor * clientTimeout},
 		"does not end its own side": {unix.TCPInfo{}, tcpClose, closedFactor * clientTimeout},
 	} {
-		p, lost := progress{answered: start, took: start}, time.Duration(0)
+		p, lost := clientProgress{answeredAt: start, tookAt: start}, time.Duration(0)
 		for after := time.Duration(0); after < time.Hour && lost == 0; after += clientTimeout / 6 {
-			if p.lost(&c.client, &unix.TCPInfo{State: c.server}, start.Add(after), clientTimeout) {
+			if p.detectLostClient(&c.client, &unix.TCPInfo{State: c.server}, start.Add(after), clientTimeout) {
 				lost = after
 			}
 		}

@@ -102,7 +102,7 @@ func serveTCP(t *testing.T, address string, serve func(net.Conn)) netip.AddrPort
 			}()
 		}
 	}()
-	return addressOf(l.Addr())
+	return toAddrPort(l.Addr())
 }
 
 // TestProve finds out how a real HAProxy expects connections, whatever is tried first, or says what it does instead.
@@ -120,12 +120,12 @@ func TestProve(t *testing.T) {
 		to         string
 		kept, lost string // the dialect, or a part of the error
 	}{
-		{"plain", noHeader, "{tls:false plain:true}"},
-		{"tls", noHeader, "{tls:true plain:true}"},
-		{"strict", noHeader, "{tls:true plain:true}"},
-		{"proxied_plain", "{tls:false plain:false}", "{tls:false plain:false}"},
-		{"proxied_tls", "{tls:true plain:false}", "{tls:true plain:false}"},
-		{"proxied_strict", "{tls:true plain:false}", "{tls:true plain:false}"},
+		{"plain", noHeader, "{tls:false noHeader:true}"},
+		{"tls", noHeader, "{tls:true noHeader:true}"},
+		{"strict", noHeader, "{tls:true noHeader:true}"},
+		{"proxied_plain", "{tls:false noHeader:false}", "{tls:false noHeader:false}"},
+		{"proxied_tls", "{tls:true noHeader:false}", "{tls:true noHeader:false}"},
+		{"proxied_strict", "{tls:true noHeader:false}", "{tls:true noHeader:false}"},
 		{"nobody", refused, refused},
 		{"rejects", closed, closed},
 		{"down", closed, closed},
@@ -133,7 +133,7 @@ func TestProve(t *testing.T) {
 	} {
 		for _, first := range []dialect{{}, {tls: true}} {
 			for lost, want := range map[bool]string{false: c.kept, true: c.lost} {
-				how, err := prover{path: "/health", lost: lost}.prove(t.Context(), at[c.to], first)
+				how, err := prober{path: "/health", headerOptional: lost}.detectDialect(t.Context(), at[c.to], first)
 				got := fmt.Sprintf("%+v", how)
 				if err != nil {
 					got = err.Error()
@@ -147,7 +147,7 @@ func TestProve(t *testing.T) {
 	if err := process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := (prover{}).prove(t.Context(), at["proxied_plain"], dialect{}); !network.TimedOut(err) {
+	if _, err := (prober{}).detectDialect(t.Context(), at["proxied_plain"], dialect{}); !network.TimedOut(err) {
 		t.Errorf("while HAProxy does not answer: %v, want a timeout", err)
 	}
 }
@@ -192,7 +192,7 @@ func TestProveDoesNotTrustAlerts(t *testing.T) {
 			}
 			_ = tls.Server(peeked{conn, r}, &tls.Config{Certificates: []tls.Certificate{certificate}}).Handshake()
 		})
-		if how, err := (prover{}).prove(t.Context(), address, dialect{tls: true}); !errors.Is(err, c.want) || !how.tls {
+		if how, err := (prober{}).detectDialect(t.Context(), address, dialect{tls: true}); !errors.Is(err, c.want) || !how.tls {
 			t.Errorf("%+v: %+v, %v", c, how, err)
 		}
 	}
@@ -211,7 +211,7 @@ func TestErrorPageIsNoGreeting(t *testing.T) {
 		io.Copy(io.Discard, r)
 	})
 	for _, first := range []dialect{{}, {tls: true}} {
-		if _, err := (prover{path: "/"}).prove(t.Context(), address, first); !errors.Is(err, ErrNoHeader) {
+		if _, err := (prober{path: "/"}).detectDialect(t.Context(), address, first); !errors.Is(err, ErrNoHeader) {
 			t.Errorf("first %+v: %v", first, err)
 		}
 	}
