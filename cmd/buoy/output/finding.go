@@ -11,10 +11,10 @@ import (
 // Finding prints one finding of the doctor, and its remedy if there is one.
 func Finding(w io.Writer, state, check, found, remedy string) {
 	const label = "%s %-13s  "
-	p := paletteFor(w)
-	p.entry(w, fmt.Sprintf(label, p.finding(state, fmt.Sprintf("%-8s", state)), check), oneline.CleanLines(found))
+	p := detectPalette(w)
+	p.printEntry(w, fmt.Sprintf(label, p.colourFinding(state, fmt.Sprintf("%-8s", state)), check), oneline.CleanLines(found))
 	if remedy != "" {
-		p.entry(w, fmt.Sprintf(label, p.bold("remedy  "), ""), oneline.CleanLines(remedy))
+		p.printEntry(w, fmt.Sprintf(label, p.formatBold("remedy  "), ""), oneline.CleanLines(remedy))
 	}
 }
 
@@ -27,20 +27,21 @@ func FindingCount(w io.Writer, count map[string]int) {
 			word += "s"
 		}
 		if n > 0 {
-			parts = append(parts, paletteFor(w).finding(state, fmt.Sprintf("%d %s", n, word)))
+			parts = append(parts, detectPalette(w).colourFinding(state, fmt.Sprintf("%d %s", n, word)))
 		}
 	}
 	fmt.Fprintf(w, "\n%s\n", strings.Join(parts, ", "))
 }
 
-func (p palette) finding(state, text string) string {
+// colourFinding returns text in the colour that belongs to the state of a finding.
+func (p palette) colourFinding(state, text string) string {
 	switch state {
 	case "ok":
-		return p.green(text)
+		return p.formatGreen(text)
 	case "warning":
-		return p.yellow(text)
+		return p.formatYellow(text)
 	case "problem":
-		return p.red(text)
+		return p.formatRed(text)
 	default:
 		return text
 	}

@@ -7,23 +7,23 @@ import (
 	"github.com/buoy-lb/buoy/internal/api"
 )
 
-// Invitation prints what to type on a new machine, and its code unless that is in codeFile.
+// Invitation prints what to type on a new machine. It also prints the invitation's code, unless the code is in codeFile.
 func Invitation(w io.Writer, i api.Invitation, noToken bool, codeFile string) {
 	const (
-		typed = "Install buoy on the new machine%s, and run there:\n\n    sudo buoy setup%s\n\n"
-		valid = "valid for one machine, until %s"
+		instructions = "Install buoy on the new machine%s, and run there:\n\n    sudo buoy setup%s\n\n"
+		validity     = "valid for one machine, until %s"
 	)
 	until := i.Until.Local().Format("15:04")
 	if codeFile == "" {
-		fmt.Fprintf(w, typed+"It asks for this code, which is "+valid+":\n\n    %s\n", "", "", until, i.Code)
+		fmt.Fprintf(w, instructions+"It asks for this code, which is "+validity+":\n\n    %s\n", "", "", until, i.Code)
 	} else {
-		fmt.Fprintf(w, typed+"The code in that file is "+valid+".\n", ", copy "+codeFile+" to it", " --code-file "+codeFile, until)
+		fmt.Fprintf(w, instructions+"The code in that file is "+validity+".\n", ", copy "+codeFile+" to it", " --code-file "+codeFile, until)
 	}
-	fmt.Fprintf(w, "\nWith the code, the machine gets %s.\n", contents(i, noToken))
+	fmt.Fprintf(w, "\nWith the code, the machine gets %s.\n", describeContents(i, noToken))
 }
 
-// contents returns what comes with the code.
-func contents(i api.Invitation, noToken bool) string {
+// describeContents returns what the new machine gets with the code.
+func describeContents(i api.Invitation, noToken bool) string {
 	text := "the cluster's secret"
 	if !i.Secret {
 		text = "the shared configuration"

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// markdownEscapes keeps the characters that Markdown would take for emphasis, links or HTML.
+// markdownEscapes escapes the characters that Markdown would take for emphasis, links or HTML.
 var markdownEscapes = strings.NewReplacer(`\`, `\\`, "*", `\*`, "_", `\_`, "`", "\\`", "[", `\[`, "<", `\<`)
 
 // FormatManOptions returns the flags of a help text as a section in Markdown, from which man pages are made. Each flag has a

@@ -1,5 +1,5 @@
 // Package output prints for people: status, history, findings and configurations, with colours and tables. A command
-// whose result is one line has its wording itself.
+// whose result is a single line prints that line itself.
 //
 // The result of a command goes to stdout, alone, so that it can be piped. Progress, warnings and errors go to stderr
 // and begin with "buoy: ". Only terminals get colours and redrawing; NO_COLOR turns colours off (https://no-color.org).
@@ -18,15 +18,17 @@ import (
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
-// Error prints the error that ended a command. An error without a text speaks through the exit code alone.
+// Error prints the error that ended a command. It prints nothing for an error without a text, which only sets the exit
+// code.
 func Error(w io.Writer, err error) {
-	switch {
-	case err == nil || err.Error() == "":
-	case errors.Is(err, context.Canceled):
-		fmt.Fprintln(w, "buoy: interrupted")
-	default:
-		Progress(w, "%v", err)
+	if err == nil || err.Error() == "" {
+		return
 	}
+	if errors.Is(err, context.Canceled) {
+		fmt.Fprintln(w, "buoy: interrupted")
+		return
+	}
+	Progress(w, "%v", err)
 }
 
 // Progress prints one step of a command that takes a while, or a warning.
@@ -34,11 +36,13 @@ func Progress(w io.Writer, format string, args ...any) {
 	Entry(w, "buoy: ", fmt.Sprintf(format, args...))
 }
 
-// Entry prints text beside its label, without control characters: an error may quote a file or its name. On a terminal, it
-// breaks the lines between words.
-func Entry(w io.Writer, label, text string) { paletteFor(w).entry(w, label, oneline.CleanLines(text)) }
+// Entry prints text beside its label. It removes control characters, because an error may quote a file or its name. On a
+// terminal, it breaks long lines between words.
+func Entry(w io.Writer, label, text string) {
+	detectPalette(w).printEntry(w, label, oneline.CleanLines(text))
+}
 
-// Steps returns a function that prints steps as Progress.
+// Steps returns a function that prints each step with Progress.
 func Steps(w io.Writer) func(step string) {
 	return func(step string) { Progress(w, "%s", step) }
 }
@@ -57,15 +61,15 @@ func IsTerminal(stream any) bool {
 }
 
 // Width returns how many letters fit on a line of w; 0 if that is unlimited or unknown.
-func Width(w io.Writer) int { return paletteFor(w).width }
+func Width(w io.Writer) int { return detectPalette(w).width }
 
 // palette says what a terminal can show. The zero value is for files and pipes.
 type palette struct {
 	colours bool
-	width   int // in letters; 0: unlimited
+	width   int // in letters; 0 means unlimited
 }
 
-func paletteFor(w io.Writer) palette {
+func detectPalette(w io.Writer) palette {
 	if !IsTerminal(w) {
 		return palette{}
 	}
@@ -73,19 +77,20 @@ func paletteFor(w io.Writer) palette {
 	return palette{colours: os.Getenv("NO_COLOR") == "", width: width}
 }
 
-func (p palette) paint(code, s string) string {
+// applyStyle wraps s in the ANSI style with this code, if colours are on.
+func (p palette) applyStyle(code, s string) string {
 	if !p.colours || s == "" {
 		return s
 	}
 	return "\x1b[" + code + "m" + s + "\x1b[0m"
 }
 
-// entry prints text beside its label, and the lines that do not fit there below it.
-func (p palette) entry(w io.Writer, label, text string) {
-	fmt.Fprintf(w, "%s%s\n", label, wrap(text, letters(label), p.width))
+// printEntry prints text beside its label. Text that does not fit continues on indented lines.
+func (p palette) printEntry(w io.Writer, label, text string) {
+	fmt.Fprintf(w, "%s%s\n", label, wrapText(text, visibleWidth(label), p.width))
 }
 
-func (p palette) bold(s string) string   { return p.paint("1", s) }
-func (p palette) green(s string) string  { return p.paint("32", s) }
-func (p palette) yellow(s string) string { return p.paint("33", s) }
-func (p palette) red(s string) string    { return p.paint("31", s) }
+func (p palette) formatBold(s string) string   { return p.applyStyle("1", s) }
+func (p palette) formatGreen(s string) string  { return p.applyStyle("32", s) }
+func (p palette) formatYellow(s string) string { return p.applyStyle("33", s) }
+func (p palette) formatRed(s string) string    { return p.applyStyle("31", s) }

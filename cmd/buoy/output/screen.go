@@ -36,8 +36,8 @@ func NewStatusScreen(out io.Writer) *StatusScreen {
 	return &StatusScreen{out: out}
 }
 
-// age matches what changes while only time passes.
-var age = regexp.MustCompile(`[0-9hms]+ ago|, (under a minute|[0-9]+ (min|h|days))`)
+// agePattern matches the parts of the status that change merely because time passes.
+var agePattern = regexp.MustCompile(`[0-9hms]+ ago|, (under a minute|[0-9]+ (min|h|days))`)
 
 // Show shows s, or err if that is not nil.
 func (c *StatusScreen) Show(s view.Status, err error) {
@@ -45,36 +45,42 @@ func (c *StatusScreen) Show(s view.Status, err error) {
 	if err != nil {
 		Error(&text, err)
 	} else {
-		printStatus(&text, paletteFor(c.out), s)
+		printStatus(&text, detectPalette(c.out), s)
 	}
 	if IsTerminal(c.out) {
-		redraw(c.out.(*os.File), text.String())
-	} else if news := age.ReplaceAllString(text.String(), ""); news != c.shown {
-		c.shown = news
+		redrawFrame(c.out.(*os.File), text.String())
+		return
+	}
+	withoutAges := agePattern.ReplaceAllString(text.String(), "")
+	if withoutAges != c.shown {
+		c.shown = withoutAges
 		fmt.Fprintf(c.out, "%s\n%s\n", time.Now().Format(time.RFC3339), text.String())
 	}
 }
 
-// redraw replaces the previous frame.
-func redraw(terminal *os.File, frame string) {
+// redrawFrame replaces the previous frame.
+func redrawFrame(terminal *os.File, frame string) {
 	if width, height, err := term.GetSize(int(terminal.Fd())); err == nil && width > 0 {
-		frame = fit(frame, width, height)
+		frame = truncateFrame(frame, width, height)
 	}
 	fmt.Fprint(terminal, cursorHome, strings.ReplaceAll(frame, "\n", clearLine+"\n"), clearBelow)
 }
 
 var colourCode = regexp.MustCompile("\x1b\\[[0-9]*m")
 
-// letters returns how many letters of text are on the screen.
-func letters(text string) int { return utf8.RuneCountInString(colourCode.ReplaceAllString(text, "")) }
+// visibleWidth returns how many letters text takes on the screen. Colour codes do not count.
+func visibleWidth(text string) int {
+	return utf8.RuneCountInString(colourCode.ReplaceAllString(text, ""))
+}
 
-// fit cuts a frame that has more rows than the screen, and adds a note, because text that scrolls cannot be redrawn in
-// place. Long lines take several rows.
-func fit(frame string, width, height int) string {
+// truncateFrame cuts a frame that has more rows than the screen, and adds a note, because text that scrolls cannot be
+// redrawn in place. Long lines take several rows.
+func truncateFrame(frame string, width, height int) string {
 	lines := slices.Collect(strings.Lines(frame))
-	rows, keep := 0, 0 // keep: the lines that leave a row for the note and one for the cursor
+	rows, keep := 0, 0 // keep counts the lines that leave one row for the note and one for the cursor
 	for _, line := range lines {
-		if rows += max(1, (letters(line)-1+width-1)/width); rows <= height-2 {
+		rows += max(1, (visibleWidth(line)-1+width-1)/width)
+		if rows <= height-2 {
 			keep++
 		}
 	}

@@ -11,10 +11,10 @@ import (
 // table is rows of cells. The first row holds the columns' names.
 type table [][]string
 
-// lines returns the rows with aligned columns. While a line is longer than width (0: unlimited), it leaves out the
-// columns in optional, one after another, and then breaks the text of the last column. Names with spaces between them are
-// left out together.
-func (t table) lines(width int, optional ...string) []string {
+// formatLines returns the rows with aligned columns. While a line is longer than width (0 means unlimited), it leaves out
+// the columns in optional, one after another, and finally wraps the text of the last column. An element of optional may
+// name several columns, separated by spaces, which are left out together.
+func (t table) formatLines(width int, optional ...string) []string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for _, row := range t {
@@ -31,15 +31,15 @@ func (t table) lines(width int, optional ...string) []string {
 		before := utf8.RuneCountInString(strings.TrimSuffix(lines[0], last))
 		for i, line := range lines {
 			row := []rune(line)
-			lines[i] = string(row[:before]) + wrap(string(row[before:]), before, width)
+			lines[i] = string(row[:before]) + wrapText(string(row[before:]), before, width)
 		}
 		return lines
 	}
-	return t.without(strings.Fields(optional[0])...).lines(width, optional[1:]...)
+	return t.withoutColumns(strings.Fields(optional[0])...).formatLines(width, optional[1:]...)
 }
 
-// without returns the table without the columns of these names.
-func (t table) without(names ...string) table {
+// withoutColumns returns the table without the columns of these names.
+func (t table) withoutColumns(names ...string) table {
 	smaller := make(table, len(t))
 	for i, row := range t {
 		for column, cell := range row {

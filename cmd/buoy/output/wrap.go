@@ -9,34 +9,37 @@ import (
 )
 
 const (
-	leastRoom = 20  // for text beside what hangs to the left of it; below that, the terminal breaks the lines
-	mostHelp  = 100 // letters on a line of help: longer ones are hard to read
+	// minTextWidth is the narrowest column for text beside a label. With less room, the terminal breaks the lines.
+	minTextWidth = 20
+	// maxHelpWidth limits the letters on a line of help, because longer lines are hard to read.
+	maxHelpWidth = 100
 )
 
-// fixed matches lines of a diff, and of a configuration with their numbers.
-var fixed = regexp.MustCompile(`^( |\d+ \| )`)
+// verbatimLine matches lines that must not be wrapped: the lines of a diff, and numbered lines of a configuration.
+var verbatimLine = regexp.MustCompile(`^( |\d+ \| )`)
 
-// word matches what stays on one line: a quoted command with a line break in it would be copied as two.
-var word = regexp.MustCompile("(?:\"[^\"]*\"|`[^`]*`|\\S)+")
+// unbreakableWord matches a word or a quoted text. A quoted command stays on one line, so that it can be copied.
+var unbreakableWord = regexp.MustCompile("(?:\"[^\"]*\"|`[^`]*`|\\S)+")
 
-// wrap breaks the lines of text between words, so that none is longer than width (0: unlimited). The text begins after
-// indent letters, and so does each further line, unless its first word needs the whole width. Lines of files stay as they are.
-func wrap(text string, indent, width int) string {
-	if width-indent < leastRoom {
+// wrapText breaks the lines of text between words, so that no line is longer than width (0 means unlimited). The text
+// begins after indent letters, and so does each further line, unless its first word needs the whole width. Lines that are
+// quoted from files stay as they are.
+func wrapText(text string, indent, width int) string {
+	if width-indent < minTextWidth {
 		return text
 	}
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
-		if indent+utf8.RuneCountInString(line) > width && !fixed.MatchString(line) {
-			lines[i] = fill(line, indent, width)
+		if indent+utf8.RuneCountInString(line) > width && !verbatimLine.MatchString(line) {
+			lines[i] = wrapLine(line, indent, width)
 		}
 	}
 	return strings.Join(lines, "\n")
 }
 
-func fill(text string, indent, width int) string {
+func wrapLine(text string, indent, width int) string {
 	var words []string
-	for _, next := range word.FindAllString(text, -1) {
+	for _, next := range unbreakableWord.FindAllString(text, -1) {
 		if utf8.RuneCountInString(next) > width {
 			words = append(words, strings.Fields(next)...)
 		} else {
@@ -64,29 +67,31 @@ func fill(text string, indent, width int) string {
 	return b.String()
 }
 
-// Help prints a help text. On a terminal, paragraphs fill its lines, and descriptions hang beside what they describe.
-func Help(w io.Writer, text string) { fmt.Fprint(w, layOut(text, min(Width(w), mostHelp))) }
+// Help prints a help text. On a terminal, it wraps paragraphs to the terminal's width, and keeps each description beside
+// its flag or command.
+func Help(w io.Writer, text string) { fmt.Fprint(w, formatHelp(text, min(Width(w), maxHelpWidth))) }
 
-// described matches a flag or a command, the spaces after it and its description, but not an example with a comment.
-var described = regexp.MustCompile(`^( +\S+(?: \S+)*  +)([^ #].*)$`)
+// descriptionLine matches a flag or a command, the spaces after it and its description, but not an example with a comment.
+var descriptionLine = regexp.MustCompile(`^( +\S+(?: \S+)*  +)([^ #].*)$`)
 
-func layOut(text string, width int) string {
+// formatHelp wraps the paragraphs and descriptions of a help text to width. With the width 0, the text stays as it is.
+func formatHelp(text string, width int) string {
 	if width == 0 {
 		return text
 	}
 	var lines []string
-	follows := false // whether a line of a paragraph continues the last one
+	inParagraph := false // the previous line belongs to a paragraph
 	for line := range strings.SplitSeq(text, "\n") {
-		if d := described.FindStringSubmatch(line); d != nil {
-			line = d[1] + wrap(d[2], len(d[1]), width)
+		if d := descriptionLine.FindStringSubmatch(line); d != nil {
+			line = d[1] + wrapText(d[2], len(d[1]), width)
 		}
-		text := line != "" && line[0] != ' '
-		if text && follows {
+		isProse := line != "" && line[0] != ' '
+		if isProse && inParagraph {
 			lines[len(lines)-1] += " " + line
 		} else {
 			lines = append(lines, line)
 		}
-		follows = text
+		inParagraph = isProse
 	}
-	return wrap(strings.Join(lines, "\n"), 0, width)
+	return wrapText(strings.Join(lines, "\n"), 0, width)
 }
