@@ -1,4 +1,5 @@
-// Package prompt asks a person at a terminal.
+// Package prompt asks a person questions at a terminal: yes or no, a line of text, or a secret. Without a terminal, a
+// question fails with an error that names what to give instead, such as a flag.
 package prompt
 
 import (
@@ -16,7 +17,7 @@ import (
 
 // Terminal is where questions are asked and answered.
 type Terminal struct {
-	In  io.Reader // a question needs a terminal here
+	In  io.Reader // questions fail unless In is a terminal
 	Out io.Writer
 }
 
@@ -26,17 +27,18 @@ func (t Terminal) IsTerminal() bool {
 	return ok && term.IsTerminal(int(in.Fd()))
 }
 
-// UnansweredError is returned without a terminal.
+// UnansweredError is returned for a question when there is no terminal to answer it.
 type UnansweredError struct {
 	Missing string // what is needed instead of an answer, such as a flag
 }
 
 func (e *UnansweredError) Error() string { return e.Missing + " is needed without a terminal" }
 
-// Confirm asks a question whose answer is yes or no. Enter means yes if yes is set.
-func (t Terminal) Confirm(ctx context.Context, question string, yes bool, missing string) (bool, error) {
+// Confirm asks a question whose answer is yes or no. An empty answer means defaultYes. missing names what is needed instead
+// of an answer if there is no terminal.
+func (t Terminal) Confirm(ctx context.Context, question string, defaultYes bool, missing string) (bool, error) {
 	choices := " [y/N] "
-	if yes {
+	if defaultYes {
 		choices = " [Y/n] "
 	}
 	for {
@@ -46,7 +48,7 @@ func (t Terminal) Confirm(ctx context.Context, question string, yes bool, missin
 		}
 		switch strings.ToLower(answer) {
 		case "":
-			return yes, nil
+			return defaultYes, nil
 		case "y", "yes":
 			return true, nil
 		case "n", "no":
@@ -69,7 +71,7 @@ func (t Terminal) Line(ctx context.Context, prompt, missing string) (string, err
 	return strings.TrimSpace(line), err
 }
 
-// Secret asks for a line that is not shown.
+// Secret asks for a line, and turns off the terminal's echo while the person types it.
 func (t Terminal) Secret(ctx context.Context, prompt, missing string) (string, error) {
 	if !t.IsTerminal() {
 		return "", &UnansweredError{missing}
@@ -91,20 +93,24 @@ func (t Terminal) Secret(ctx context.Context, prompt, missing string) (string, e
 	return line, errors.Join(err, unix.IoctlSetTermios(fd, unix.TCSETS, shown))
 }
 
-// pollInterval is how long it may take until a question ends with its context.
+// pollInterval is how often a waiting question tests whether its context has ended.
 const pollInterval = 50 * time.Millisecond
 
-// readLine reads byte by byte: what follows the line is the answer to the next question.
+// readLine reads one line from in. It reads byte by byte, because what follows the line is the answer to the next question.
 func readLine(ctx context.Context, in *os.File) (string, error) {
 	var line []byte
 	wanted := []unix.PollFd{{Fd: int32(in.Fd()), Events: unix.POLLIN}}
-	for b := make([]byte, 1); ; {
-		if n, err := unix.Poll(wanted, int(pollInterval/time.Millisecond)); ctx.Err() != nil {
+	b := make([]byte, 1)
+	for {
+		ready, err := unix.Poll(wanted, int(pollInterval/time.Millisecond))
+		if ctx.Err() != nil {
 			return "", ctx.Err()
-		} else if n == 0 || errors.Is(err, unix.EINTR) {
+		}
+		if ready == 0 || errors.Is(err, unix.EINTR) {
 			continue
 		}
-		switch n, err := in.Read(b); {
+		n, err := in.Read(b)
+		switch {
 		case errors.Is(err, io.EOF):
 			return "", context.Canceled
 		case err != nil:
