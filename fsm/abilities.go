@@ -13,63 +13,65 @@ const (
 	AbilityUnknown Ability = "unknown"
 )
 
-// BackendInUse is a backend or port that clients use, with the Ability of each balancer by the balancer's name. It has no
-// numbers, because those change with every request.
+// BackendInUse is a backend or port that clients use, with the Ability of each balancer by the balancer's name. It holds no
+// traffic counters, because counters change with every request.
 type BackendInUse struct {
 	Name      string             `json:"name"`
 	Balancers map[string]Ability `json:"balancers"`
 }
 
-// ListBackendsInUse returns what each balancer would do for the ports and backends that clients use. Faults come first, those
-// of a holder before all others. The rest is in the order of the Demand, which changes only with an entry in the log.
+// ListBackendsInUse returns what each balancer would do for the ports and backends that clients use. Backends with a fault
+// on a holder come first, then backends with a fault on a standby. The rest keep the order of the Demand, which changes only
+// with an entry in the log.
 func ListBackendsInUse(v View) []BackendInUse {
 	holders := v.servingHolders()
 	var list []BackendInUse
-	faults := map[string]int{}
+	severities := map[string]int{}
 	for _, name := range v.namesInUse(holders) {
 		b := BackendInUse{Name: name, Balancers: map[string]Ability{}}
 		for _, c := range v.Members {
 			if c.Member.Role == RoleBalancer {
-				b.Balancers[c.label()] = c.abilityFor(name)
-				faults[name] += b.Balancers[c.label()].severity()
+				b.Balancers[c.displayName()] = c.abilityFor(name)
+				severities[name] += b.Balancers[c.displayName()].severity()
 			}
 		}
 		for _, holder := range holders {
-			faults[name] += b.Balancers[holder.label()].severity() * AbilityCannot.severity() * len(v.Members)
+			severities[name] += b.Balancers[holder.displayName()].severity() * AbilityCannot.severity() * len(v.Members)
 		}
 		list = append(list, b)
 	}
-	slices.SortStableFunc(list, func(a, b BackendInUse) int { return faults[b.Name] - faults[a.Name] })
+	slices.SortStableFunc(list, func(a, b BackendInUse) int { return severities[b.Name] - severities[a.Name] })
 	return list
 }
 
-// servingHolders returns the members at which clients arrive, as far as they have reported their backends.
+// servingHolders returns the members at which clients arrive now. It leaves out members that have not reported their
+// backends.
 func (v View) servingHolders() (holders []Candidate) {
 	for _, a := range v.Addresses {
 		if a.Moving { // Its clients are still at the member that it leaves.
 			a.Holder = a.From
 		}
-		if c, _ := v.member(a.Holder); c.service() != nil {
+		if c, _ := v.findMember(a.Holder); c.reportedService() != nil {
 			holders = append(holders, c)
 		}
 	}
 	return holders
 }
 
-// namesInUse returns the ports of the holders, the backends that fail there, and the backends of the Demand. As in shortfall,
-// a backend that the holders have shut or retired does not count.
+// namesInUse returns the names of the holders' ports, of the backends that fail on a holder, and of the backends in the
+// Demand. As in demandShortfall, a backend that the holders have shut or retired does not count.
 func (v View) namesInUse(holders []Candidate) (names []string) {
 	add := func(name string) {
 		wanted := slices.ContainsFunc(holders, func(c Candidate) bool {
-			b, _ := c.service().backend(name)
-			return c.service().wants(b)
+			b, _ := c.reportedService().findBackend(name)
+			return c.reportedService().shouldServe(b)
 		})
 		if (wanted || len(holders) == 0) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	for _, c := range holders {
-		for _, b := range c.service().Backends {
+		for _, b := range c.reportedService().Backends {
 			if b.Port || b.Failing && b.Proven {
 				add(b.Name)
 			}
@@ -83,15 +85,15 @@ func (v View) namesInUse(holders []Candidate) (names []string) {
 
 // abilityFor returns what c would do for the clients of the backend or port with this name.
 func (c Candidate) abilityFor(name string) Ability {
-	s := c.service()
+	s := c.reportedService()
 	switch {
 	case c.PortsClosed:
 		return AbilityCannot
 	case s == nil || !c.Reachable: // The report of a member that does not answer is out of date.
 		return AbilityUnknown
 	}
-	switch b, _ := s.backend(name); {
-	case s.serves(b):
+	switch b, _ := s.findBackend(name); {
+	case s.canServe(b):
 		return AbilityServes
 	case s.Dead, s.Stopped && !s.Overdue, b.Failing:
 		return AbilityCannot
@@ -103,7 +105,8 @@ func (c Candidate) abilityFor(name string) Ability {
 	return AbilityCannot
 }
 
-// severity returns how bad a is for clients. An unknown state is no fault, so that a reload does not reorder the list.
+// severity returns how bad the ability is for clients, from 0 to 2. An unknown state counts as 0, so that a reload does not
+// reorder the list of backends.
 func (a Ability) severity() int {
 	switch a {
 	case AbilityCannot:

@@ -13,13 +13,13 @@ import (
 type Applied struct {
 	// Warning says why an entry changed nothing although it should have; it is meant for the log.
 	Warning string
-	// Void marks a ticket that gives no right to write: it was queued across a change of
-	// leader, or is not newer than the one stored.
+	// Void marks a ticket that gives no right to write: the ticket was queued across a change of leader, or is not newer
+	// than the stored ticket.
 	Void bool
 }
 
-// fill makes the maps that are missing.
-func (s *State) fill() {
+// initMaps replaces every nil map of s by an empty map, so that commands can write to all maps.
+func (s *State) initMaps() {
 	for _, field := range reflect.ValueOf(s).Elem().Fields() {
 		if field.Kind() == reflect.Map && field.IsNil() {
 			field.Set(reflect.MakeMap(field.Type()))
@@ -43,7 +43,7 @@ func (s State) clone() State {
 	s.Absentees = slices.Clone(s.Absentees)
 	s.Orders = maps.Clone(s.Orders)
 	s.Pins = maps.Clone(s.Pins)
-	s.Transitions = slices.Clip(s.Transitions) // shared: an append must make another array
+	s.Transitions = slices.Clip(s.Transitions) // The array is shared, so an append must allocate a new array.
 	s.Refusals = slices.Clone(s.Refusals)
 	s.Proofs = slices.Clone(s.Proofs)
 	if s.Paused != nil {
@@ -52,12 +52,12 @@ func (s State) clone() State {
 	return s
 }
 
-// apply changes s by c, an entry of the given raft term. The result depends on nothing else, so
-// that every member arrives at the same State.
+// apply changes s by the command c, which was logged in the given raft term. The result depends on nothing else, so that
+// every member arrives at the same State.
 func (s *State) apply(c Command, term uint64) Applied {
 	switch {
 	case c.Found != nil:
-		return s.found(*c.Found)
+		return s.foundCluster(*c.Found)
 	case c.Member != nil:
 		return s.putMember(*c.Member)
 	case c.Remove != nil:
@@ -71,7 +71,7 @@ func (s *State) apply(c Command, term uint64) Applied {
 	case c.Claim != nil:
 		return s.putClaim(*c.Claim)
 	case c.Handover != nil:
-		s.handOver(*c.Handover)
+		s.putHandover(*c.Handover)
 	case c.Transition != nil:
 		s.putTransition(*c.Transition)
 	case c.Refusal != nil:
@@ -81,7 +81,7 @@ func (s *State) apply(c Command, term uint64) Applied {
 			s.Pinned = ""
 		}
 	case c.Drain != nil:
-		return s.drain(*c.Drain)
+		return s.putDrain(*c.Drain)
 	case c.Undrain != nil:
 		if u := *c.Undrain; u.Until.IsZero() || u.Until.Equal(s.Drains[u.Member].Until) {
 			delete(s.Drains, u.Member)
@@ -89,7 +89,7 @@ func (s *State) apply(c Command, term uint64) Applied {
 	case c.Absence != nil:
 		s.putAbsence(*c.Absence)
 	case c.Pause != nil:
-		s.Paused = cmp.Or(s.Paused, c.Pause) // the first one says since when
+		s.Paused = cmp.Or(s.Paused, c.Pause) // A second pause keeps the start time of the first.
 	case c.Resume != nil:
 		s.Paused = nil
 	case c.Demand != nil:
@@ -104,12 +104,13 @@ func (s *State) apply(c Command, term uint64) Applied {
 	return Applied{}
 }
 
-func (s *State) found(f Found) Applied {
+// foundCluster stores the ID of a new cluster. It never replaces an ID that is already set.
+func (s *State) foundCluster(f Found) Applied {
 	switch {
 	case f.ClusterID == "":
-		return warn("a cluster without an ID")
+		return appliedWithWarning("a cluster without an ID")
 	case s.ClusterID != "" && s.ClusterID != f.ClusterID:
-		return warn("this is cluster %s already, not %s", s.ClusterID, f.ClusterID)
+		return appliedWithWarning("this is cluster %s already, not %s", s.ClusterID, f.ClusterID)
 	}
 	s.ClusterID = f.ClusterID
 	return Applied{}
@@ -117,13 +118,13 @@ func (s *State) found(f Found) Applied {
 
 func (s *State) putMember(m Member) Applied {
 	if m.ID == "" {
-		return warn("a member without an ID (name %q)", m.Name)
+		return appliedWithWarning("a member without an ID (name %q)", m.Name)
 	}
 	s.Members[m.ID] = m
 	return Applied{}
 }
 
-// removeMember removes everything about a member except its claims: the address is still there.
+// removeMember removes everything about a member except its claims, because its machine still has the claimed addresses.
 func (s *State) removeMember(id string) {
 	delete(s.Members, id)
 	delete(s.Reports, id)
@@ -138,7 +139,8 @@ func (s *State) removeMember(id string) {
 	s.Refusals = slices.DeleteFunc(s.Refusals, func(r Refusal) bool { return r.Member == id })
 }
 
-// putRefusal replaces the refusal of the same address for the same member; one without an end only removes it.
+// putRefusal replaces the refusal of the same address for the same member. If r.Until is zero, it only removes the old
+// refusal.
 func (s *State) putRefusal(r Refusal) {
 	s.Refusals = slices.DeleteFunc(s.Refusals, func(old Refusal) bool { return old.IP == r.IP && old.Member == r.Member })
 	if !r.Until.IsZero() {
@@ -146,10 +148,10 @@ func (s *State) putRefusal(r Refusal) {
 	}
 }
 
-// putReport stores r unless it is older than the stored one: a report may arrive twice, or late.
+// putReport stores r unless it is older than the stored report. A report may arrive twice, or late.
 func (s *State) putReport(r Report) Applied {
 	if _, ok := s.Members[r.Member]; !ok {
-		return warn("a report of %q, which is no member", r.Member)
+		return appliedWithWarning("a report of %q, which is no member", r.Member)
 	}
 	if old, ok := s.Reports[r.Member]; !ok || r.Supersedes(old) {
 		s.Reports[r.Member] = r
@@ -157,6 +159,8 @@ func (s *State) putReport(r Report) Applied {
 	return Applied{}
 }
 
+// takeTicket stores t and the order that t carries. The ticket is void if it was not logged in its own term, or is not newer
+// than the stored ticket.
 func (s *State) takeTicket(t Ticket, term uint64) Applied {
 	newer := cmp.Or(cmp.Compare(t.Epoch, s.Ticket.Epoch), cmp.Compare(t.Seq, s.Ticket.Seq)) > 0
 	if t.Epoch != term || !newer {
@@ -165,7 +169,8 @@ func (s *State) takeTicket(t Ticket, term uint64) Applied {
 	if t.Order != nil {
 		s.putOrder(*t.Order)
 	}
-	t.Released, t.Order = false, nil
+	t.Released = false
+	t.Order = nil // The order is stored in s.Orders only.
 	s.Ticket = t
 	return Applied{}
 }
@@ -181,9 +186,11 @@ func (s *State) releaseTicket(t Ticket) {
 	}
 }
 
+// putClaim records the confirmed holder of an address. It deletes the order for that address if the claim fulfils the order,
+// or if the order is from an earlier term.
 func (s *State) putClaim(h Holding) Applied {
 	if !h.IP.IsValid() {
-		return warn("a claim by %q without a floating IP", h.Holder)
+		return appliedWithWarning("a claim by %q without a floating IP", h.Holder)
 	}
 	s.Claims[h.IP] = h
 	if o := s.Orders[h.IP]; o.To == h.Holder || o.Term < h.Term {
@@ -192,23 +199,25 @@ func (s *State) putClaim(h Holding) Applied {
 	return Applied{}
 }
 
-// putTransition appends t to the history, unless a leader that got no answer has proposed it twice.
+// putTransition appends t to the history, unless the history has that move already. A leader that gets no answer to its
+// proposal may propose a move twice.
 func (s *State) putTransition(t Transition) {
 	if slices.ContainsFunc(s.Transitions, t.Is) {
 		return
 	}
 	kept := s.Transitions[max(0, len(s.Transitions)-MaxTransitions+1):]
-	s.Transitions = slices.Concat(kept, []Transition{t}) // a new array: copies of s share the old one
+	s.Transitions = slices.Concat(kept, []Transition{t}) // Concat allocates, because copies of s share the old array.
 }
 
-func (s *State) drain(d Drain) Applied {
+func (s *State) putDrain(d Drain) Applied {
 	if _, ok := s.Members[d.Member]; !ok {
-		return warn("a drain of %q, which is no member", d.Member)
+		return appliedWithWarning("a drain of %q, which is no member", d.Member)
 	}
 	s.Drains[d.Member] = d
 	return Applied{}
 }
 
+// putAbsence records how long a member has not answered, and whether the member is being removed for that reason.
 func (s *State) putAbsence(a Absence) {
 	if _, ok := s.Members[a.Member]; !ok {
 		return
@@ -218,11 +227,14 @@ func (s *State) putAbsence(a Absence) {
 		s.Absentees = append(s.Absentees, a.Member)
 		s.Absentees = s.Absentees[max(len(s.Absentees)-maxAbsentees, 0):]
 	}
-	if s.Absences[a.Member] = a.Time; a.Time == 0 {
+	if a.Time == 0 {
 		delete(s.Absences, a.Member)
+		return
 	}
+	s.Absences[a.Member] = a.Time
 }
 
-func warn(format string, args ...any) Applied {
+// appliedWithWarning returns the result of an entry that has changed nothing, with the reason for the log.
+func appliedWithWarning(format string, args ...any) Applied {
 	return Applied{Warning: fmt.Sprintf(format, args...)}
 }

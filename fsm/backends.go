@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// BrokenAfter is how long a backend must be without a working server until it counts as broken, and how long it must work
-// again until it counts as working. Balancers notice a failure that they share at different times.
+// BrokenAfter is how long a backend must be without a working server before it counts as broken, and how long it must work
+// again before it counts as working. The delay is needed because balancers notice a shared failure at different times.
 const BrokenAfter = 5 * time.Second
 
 // BackendState says whether a balancer can serve the clients of a backend.
@@ -35,29 +35,31 @@ type Backend struct {
 	Name  string       `json:"name"`
 	Port  bool         `json:"port,omitempty"`
 	State BackendState `json:"state"`
-	// Size is how many answers its servers have sent. An answer counts half as much after each SizeHalfLife.
+	// Size is how many answers the backend's servers have sent. An answer counts half as much after each SizeHalfLife.
 	Size int `json:"size,omitempty"`
-	// Used says that clients have used it within UsedFor: a server has answered, a connection was open, or five requests
-	// have failed.
+	// Used says that clients have used the backend within UsedFor: a server has answered, a connection was open, or five
+	// requests have failed.
 	Used bool `json:"used,omitempty"`
-	// Proven says that a server has answered or passed a check within a day. Only what has worked can fail.
+	// Proven says that a server has answered or passed a check within a day. A backend that has never worked does not count
+	// as failed.
 	Proven bool `json:"proven,omitempty"`
 	// Backup says that only backup servers are left.
 	Backup bool `json:"backup,omitempty"`
 	// Observed says that HAProxy has taken a server out because of the clients' requests (`observe`).
 	Observed bool `json:"observed,omitempty"`
-	// Missed says that a client has got an error or a backup server, recently and since the regular servers are gone.
+	// Missed says that a client has recently got an error or an answer from a backup server, after the regular servers went
+	// down.
 	Missed bool `json:"missed,omitempty"`
-	// Errors says that it has servers, and that several requests have failed recently.
+	// Errors says that the backend has servers, and that several requests have failed recently.
 	Errors bool `json:"errors,omitempty"`
 	// Failing says that every request has failed for some seconds.
 	Failing bool `json:"failing,omitempty"`
 }
 
-// Service is what a balancer's HAProxy does for clients. It has only facts about that balancer: see Judge for what follows
+// Service is what a balancer's HAProxy does for clients. It has only facts about that balancer: see JudgeService for what follows
 // from them. A Service is never changed after it was reported.
 type Service struct {
-	// Backends has the clients' ports, all backends of the Demand, and some others that are busy or do not work.
+	// Backends lists the clients' ports, all backends of the Demand, and some other backends that are busy or do not work.
 	Backends []Backend `json:"backends,omitempty"`
 	// Overdue says that HAProxy does not list its backends at present, so that Backends is out of date.
 	Overdue bool `json:"overdue,omitempty"`
@@ -67,16 +69,17 @@ type Service struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// Dead says that HAProxy has ended or hangs. Backends is what it served before.
 	Dead bool `json:"dead,omitempty"`
-	// SoftWeight is what it costs the holder if clients miss a backend that a standby serves.
+	// SoftWeight is added to the holder's priority if clients miss a backend there that a standby serves. It is negative or
+	// 0.
 	SoftWeight int `json:"soft_weight,omitempty"`
 	// Lowered says that the balancer has added SoftWeight to its own priority, because no checked server works or because
-	// MonitorFails: its monitor URL answers 503.
+	// its monitor URL answers 503. MonitorFails is set in the second case.
 	Lowered      bool `json:"lowered,omitempty"`
 	MonitorFails bool `json:"monitor_fails,omitempty"`
 }
 
-// ServiceOf returns the Service of a balancer with these checks; nil if none of them asks HAProxy. Of several HAProxies, the
-// first living one that has a backend speaks for that backend.
+// ServiceOf returns the Service of a balancer with these checks, or nil if no check queries HAProxy. If the machine runs
+// several HAProxies, the state of each backend comes from the first running HAProxy that has the backend.
 func ServiceOf(checks []Check) *Service {
 	var parts []Service
 	for _, c := range checks {
@@ -87,20 +90,20 @@ func ServiceOf(checks []Check) *Service {
 	if len(parts) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(parts, func(a, b Service) int { return toInt(a.Dead) - toInt(b.Dead) })
+	slices.SortStableFunc(parts, func(a, b Service) int { return boolToInt(a.Dead) - boolToInt(b.Dead) })
 	all := parts[0]
 	all.Backends = slices.Clone(all.Backends)
 	for _, part := range parts[1:] {
-		all.add(part)
+		all.merge(part)
 	}
 	return &all
 }
 
-// maxReported limits the Backends of several HAProxies together, so that a Report fits into a Command.
-const maxReported = 176
+// maxReportedBackends limits the Backends of several HAProxies together, so that a Report fits into a Command.
+const maxReportedBackends = 176
 
-// add adds the facts about another HAProxy on the same machine.
-func (s *Service) add(other Service) {
+// merge adds to s the facts about another HAProxy on the same machine.
+func (s *Service) merge(other Service) {
 	s.SoftWeight = min(s.SoftWeight, other.SoftWeight)
 	s.Lowered = s.Lowered || other.Lowered
 	s.MonitorFails = s.MonitorFails || other.MonitorFails
@@ -115,7 +118,7 @@ func (s *Service) add(other Service) {
 		}
 		i := slices.IndexFunc(s.Backends, func(known Backend) bool { return known.Name == b.Name })
 		switch {
-		case i < 0 && len(s.Backends) < maxReported:
+		case i < 0 && len(s.Backends) < maxReportedBackends:
 			s.Backends = append(s.Backends, b)
 		case i >= 0 && s.Backends[i].State == BackendAbsent:
 			s.Backends[i] = b
@@ -123,19 +126,20 @@ func (s *Service) add(other Service) {
 	}
 }
 
-// Same reports whether both have the same faults. Sizes, and which working backends are listed, change with the traffic, and
-// must not make the log grow.
+// Same reports whether s and other have the same faults. It ignores the sizes and the working backends, because they change
+// with the traffic and must not make the log grow.
 func (s *Service) Same(other *Service) bool {
 	if s == nil || other == nil {
 		return s == other
 	}
 	return s.Overdue == other.Overdue && s.Empty == other.Empty && s.Stopped == other.Stopped && s.Dead == other.Dead &&
 		s.SoftWeight == other.SoftWeight && s.Lowered == other.Lowered && s.MonitorFails == other.MonitorFails &&
-		slices.Equal(s.faults(), other.faults())
+		slices.Equal(s.faultyBackends(), other.faultyBackends())
 }
 
-// faults returns the backends that do not work or give errors, by name, and without the facts that change with the traffic.
-func (s *Service) faults() []Backend {
+// faultyBackends returns the backends that do not work or that give errors, sorted by name. It leaves out the fields that
+// change with the traffic.
+func (s *Service) faultyBackends() []Backend {
 	var found []Backend
 	for _, b := range s.Backends {
 		if b.State != BackendWorks || b.Failing {
@@ -146,8 +150,9 @@ func (s *Service) faults() []Backend {
 	return found
 }
 
-// backend returns what is known now about the backend with this name. listed is false if s does not name it.
-func (s *Service) backend(name string) (b Backend, listed bool) {
+// findBackend returns what is known now about the backend with this name. The state is BackendUnknown if s is out of date or
+// does not list the backend. In the second case listed is false.
+func (s *Service) findBackend(name string) (b Backend, listed bool) {
 	i := slices.IndexFunc(s.Backends, func(b Backend) bool { return b.Name == name })
 	switch {
 	case i < 0:
@@ -161,7 +166,7 @@ func (s *Service) backend(name string) (b Backend, listed bool) {
 // MaxNames is how many names of backends a text or the status shows.
 const MaxNames = 8
 
-// ListNames returns the first names, and how many more there are of total: "a, b and 1,992 more".
+// ListNames joins at most MaxNames names, and adds how many of the total are left out: "a, b and 1,992 more".
 func ListNames(names []string, total int) string {
 	names = names[:min(len(names), MaxNames)]
 	text := strings.Join(names, ", ")

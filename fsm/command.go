@@ -5,13 +5,13 @@ import "time"
 // Command is one change of State, with exactly one field set. A member skips a command that its
 // version does not know, with a warning, so that versions N-1 and N can share a cluster.
 type Command struct {
-	// Found names the cluster; only the first one counts.
+	// Found sets the ID of the cluster. Only the first Found command counts.
 	Found *Found `json:"found,omitempty"`
 	// Member adds or replaces a member's entry.
 	Member *Member `json:"member,omitempty"`
 	// Remove deletes a member's entry for good.
 	Remove *Remove `json:"remove,omitempty"`
-	// Report replaces a member's report unless it is older than the one stored.
+	// Report replaces a member's report, unless the stored report is newer.
 	Report *Report `json:"report,omitempty"`
 	// Ticket takes the right to write to the cloud.
 	Ticket *Ticket `json:"ticket,omitempty"`
@@ -25,23 +25,23 @@ type Command struct {
 	Transition *Transition `json:"transition,omitempty"`
 	// Refusal records that the cloud refuses an address for a member, or withdraws such a record.
 	Refusal *Refusal `json:"refusal,omitempty"`
-	// Leads names the new leader. It ends State.Pinned unless that is the same member.
+	// Leads names the new leader. It clears State.Pinned unless the leader is the pinned member.
 	Leads *Leads `json:"leads,omitempty"`
-	// Drain takes a member out of service; a new drain replaces the old one.
+	// Drain takes a member out of service. It replaces an earlier drain of that member.
 	Drain *Drain `json:"drain,omitempty"`
 	// Undrain ends a member's drain.
 	Undrain *Undrain `json:"undrain,omitempty"`
-	// Absence replaces how long a member has not answered.
+	// Absence records how long a member has not answered.
 	Absence *Absence `json:"absence,omitempty"`
-	// Pause forbids all writes to the cloud; the first of several counts.
+	// Pause forbids all writes to the cloud. It changes nothing if there is a pause already.
 	Pause *Pause `json:"pause,omitempty"`
 	// Resume ends a pause.
 	Resume *Resume `json:"resume,omitempty"`
-	// Demand replaces which backends clients use.
+	// Demand replaces the list of backends that clients use.
 	Demand *Demand `json:"demand,omitempty"`
 	// FailedTrial replaces the failure that has followed an address.
 	FailedTrial *FailedTrial `json:"failed_trial,omitempty"`
-	// Excuse replaces or ends what an operator has accepted at a member.
+	// Excuse replaces or deletes the failure that an operator has accepted at a member.
 	Excuse *Excuse `json:"excuse,omitempty"`
 	// Proof replaces or deletes the record that a probe from outside has worked.
 	Proof *Proof `json:"proof,omitempty"`
@@ -50,7 +50,7 @@ type Command struct {
 // Resume ends State.Paused, if there is a pause.
 type Resume struct{}
 
-// Found names a new cluster.
+// Found sets the ID of a new cluster.
 type Found struct {
 	ClusterID string `json:"cluster_id"`
 }
@@ -65,18 +65,18 @@ type Leads struct {
 	Member string `json:"member"`
 }
 
-// Absence is how long a member has not answered; 0 if it answers.
+// Absence records how long a member has not answered. Time is 0 if the member answers again.
 type Absence struct {
 	Member string        `json:"member"`
 	Time   time.Duration `json:"time"`
-	// Removal says that the member is removed because of that: see State.Absentees.
+	// Removal says that the member is being removed because of its absence. See State.Absentees.
 	Removal bool `json:"removal,omitempty"`
 }
 
 // Undrain ends the drain of a member, if there is one.
 type Undrain struct {
 	Member string `json:"member"`
-	// Until, unless zero, is the Until of the drain to end: an expired drain must not end the one
-	// that has just replaced it.
+	// Until selects the drain to end by its Until; the zero time selects any drain. The expiry of an old drain must not end
+	// a new drain that has just replaced it.
 	Until time.Time `json:"until,omitzero"`
 }

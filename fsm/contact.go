@@ -25,29 +25,29 @@ type Contact struct {
 	// LeaderID and LeaderAddress name the leader that the node follows, if it knows one.
 	LeaderID      string `json:"leader_id,omitempty"`
 	LeaderAddress string `json:"leader_address,omitempty"`
-	// Member and Report are the node's current ones; the log may have older ones.
+	// Member and Report are the node's current entry and report. The log may have older versions.
 	Member Member `json:"member"`
 	Report Report `json:"report"`
-	// Replace is set by a node that asks to join in place of the member of its name, whose data
-	// directory is lost.
+	// Replace is set by a node that asks to join in place of the member with the same name, whose data directory is lost.
 	Replace bool `json:"replace,omitempty"`
 	// Moved is set by a member that announces its new address; it does not ask to join.
 	Moved bool `json:"moved,omitempty"`
-	// Founders are the addresses of all nodes that are to form a cluster with this one, itself
-	// included; empty if it waits for no other node.
+	// Founders are the addresses of all nodes that are to form a cluster, including this node. The list is empty if this
+	// node waits for no other node.
 	Founders []string `json:"founders,omitempty"`
-	// BalancerBegins says that the node expects the first balancer of the Founders to begin their cluster, and no witness.
+	// BalancerBegins says that the node expects the first balancer among the Founders to create the cluster, and never a
+	// witness.
 	BalancerBegins bool `json:"balancer_begins,omitempty"`
 	// Findings are about this node's machine, for the status of all members. They are missing from older builds.
 	Findings []Finding `json:"findings,omitempty"`
-	// Warnings and Codes are the texts and the codes of the Findings, for older builds. The oldest ones send no Codes.
+	// Warnings and Codes repeat the texts and the codes of the Findings for older builds. The oldest builds send no Codes.
 	Warnings []string `json:"warnings,omitempty"`
 	Codes    []string `json:"codes,omitempty"`
 	// Invited are the names of the codes that this node has given out to new machines.
 	Invited []string `json:"invited,omitempty"`
-	// Bridge is the state of the bridge on the machine; nil if none runs.
+	// Bridge is the state of the bridge on the machine, or nil if no bridge runs.
 	Bridge *Bridge `json:"bridge,omitempty"`
-	// Hint is which floating IPs the machine seems to hold; nil if that is not known now.
+	// Hint lists the floating IPs that the machine seems to hold. It is nil if they are not known now.
 	Hint *Hint `json:"hint,omitempty"`
 }
 
@@ -66,24 +66,25 @@ type Finding struct {
 type Bridge struct {
 	// Ready says that another balancer can serve each of the clients' ports.
 	Ready bool `json:"ready"`
-	// Serving says that a request has passed through the bridge since it was switched on. It stays set for a moment
-	// after that, until the checks of the balancer have passed.
+	// Serving says that a request has passed through the bridge since it was switched on. It stays set for a moment after
+	// the bridge is switched off, until the checks of the balancer have passed.
 	Serving bool `json:"serving"`
-	// Target is the member that gets new connections, Connections how many are relayed.
+	// Target is the member that gets new connections. Connections is how many connections are being relayed.
 	Target      string `json:"target"`
 	Connections int64  `json:"connections"`
-	// Times is how often the bridge has been on since it was started, Lasted how long in all.
+	// Times is how often the bridge has been switched on since it was started. Lasted is the total time for which it was on.
 	Times  int64         `json:"times"`
 	Lasted time.Duration `json:"lasted"`
 	// Faults are the ports of other balancers that this bridge has been unable to use for some seconds.
 	Faults []RelayFault `json:"faults,omitempty"`
-	// HasWorked says that the bridge on this machine has been Ready at some time. The daemon remembers that, and sets it.
+	// HasWorked says that the bridge on this machine has been Ready at some time. The daemon sets this field, not the
+	// bridge.
 	HasWorked bool `json:"has_worked,omitempty"`
 }
 
 // RelayFault says why a bridge cannot relay clients to one port of another balancer.
 type RelayFault struct {
-	Member string         `json:"member"` // the name of that balancer
+	Member string         `json:"member"` // the name of the other balancer
 	At     netip.AddrPort `json:"at"`
 	Kind   RelayFaultKind `json:"kind"`
 	Error  string         `json:"error"`
@@ -97,14 +98,14 @@ const (
 	RelayNoHeader  RelayFaultKind = "no_header"  // HAProxy does not expect the PROXY protocol
 	RelayRefused   RelayFaultKind = "refused"    // nothing listens at the port
 	RelayNotServed RelayFaultKind = "not_served" // HAProxy accepts a connection, and answers no request
-	RelayNoAnswer  RelayFaultKind = "no_answer"  // no connection comes about
+	RelayNoAnswer  RelayFaultKind = "no_answer"  // the connection cannot be established
 )
 
 // Membership is the answer to a node that asks whether it is still a member.
 type Membership struct {
 	Member bool `json:"member"`
-	// Absent says that the node was removed because it was absent, so that it may join again by itself. Older builds
-	// do not say so.
+	// Absent says that the node was removed because it was absent, so that it may join again by itself. Older builds never
+	// set it.
 	Absent bool `json:"absent,omitempty"`
 }
 
@@ -121,14 +122,14 @@ type LostAnswer struct {
 	Lost bool `json:"gone"`
 	// Stopped says that the member's machine answers, but its daemon has stopped.
 	Stopped bool `json:"stopped,omitempty"`
-	// Answered says that a daemon answers there, which no longer leads.
+	// Answered says that a daemon answers at the member's address, but no longer leads.
 	Answered bool `json:"answered,omitempty"`
 	// Contact describes the member that answers.
 	Contact Contact `json:"contact"`
 }
 
-// Hint is which floating IPs a machine seems to hold, as far as the machine itself can tell. It may be
-// outdated or wrong, so it is only a reason to ask the cloud.
+// Hint lists the floating IPs that a machine seems to hold, as far as the machine itself can tell. A hint may be outdated or
+// wrong, so it is only a reason to verify the holder with the cloud.
 type Hint struct {
 	Held []netip.Addr `json:"held"`
 }

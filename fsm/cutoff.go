@@ -2,39 +2,42 @@ package fsm
 
 import "slices"
 
-// movingWith returns a and the addresses that follow it.
-func (p *placer) movingWith(a Address) []Address {
-	if !p.Spread && len(p.was) > 0 && a.IP == p.was[0].IP {
-		return p.was
+// addressesMovingWith returns a and the addresses that follow it. Only the first address has followers, and only if the
+// addresses are not spread.
+func (p *placer) addressesMovingWith(a Address) []Address {
+	if !p.Spread && len(p.original) > 0 && a.IP == p.original[0].IP {
+		return p.original
 	}
 	return []Address{a}
 }
 
-// unreachableFor returns for how many of a and the addresses that follow it clients would not reach c.
-func (p *placer) unreachableFor(a Address, c Candidate) int {
+// countUnreachable returns how many addresses would be unreachable for clients at c, among a and the addresses that follow
+// it.
+func (p *placer) countUnreachable(a Address, c Candidate) int {
 	n := 0
-	for _, each := range p.movingWith(a) {
-		n += toInt(each.Reach.standing(c.Member.ID).Unreachable != "")
+	for _, each := range p.addressesMovingWith(a) {
+		n += boolToInt(each.Reach.enforcedStanding(c.Member.ID).Unreachable != "")
 	}
 	return n
 }
 
-// escapeCutOff returns the Placement of a if its clients, or those of an address that follows it, do not reach the eligible
-// holder and could reach another balancer.
+// escapeCutOff returns a Placement that moves a away from an eligible holder that clients do not reach. The cut-off address
+// may be a, or an address that follows a. The result is false if no address is cut off, or if no other balancer would help.
 func (p *placer) escapeCutOff(a Address, holder Candidate) (Placement, bool) {
-	for _, cut := range p.movingWith(a) {
+	for _, cut := range p.addressesMovingWith(a) {
 		if !cut.Reach.Enforced || !cut.Reach.MoveMayHelp || cut.Holder != a.Holder {
 			continue
 		}
-		// The first address must not pay for the clients of another one.
+		// If a follower is the reason for the move, the target must be reachable for all addresses. Otherwise the move could
+		// cut off the clients of the first address.
 		needed := []Address{a}
 		if cut.IP != a.IP {
-			needed = p.movingWith(a)
+			needed = p.addressesMovingWith(a)
 		}
-		for _, c := range p.targets(a) {
+		for _, c := range p.rankTargets(a) {
 			if wouldServe(c, needed) {
-				why := Reason{Code: ReasonCutOff, IP: cut.IP, Detail: cut.Reach.CutOff, Member: c.label()}
-				if cut.Reach.standing(holder.Member.ID).Unreachable == "" {
+				why := Reason{Code: ReasonCutOff, IP: cut.IP, Detail: cut.Reach.CutOff, Member: c.displayName()}
+				if cut.Reach.enforcedStanding(holder.Member.ID).Unreachable == "" {
 					why.Code = ReasonAddressSilent
 				}
 				return Placement{IP: a.IP, Member: c.Member.ID, Reason: why}, true
@@ -46,35 +49,35 @@ func (p *placer) escapeCutOff(a Address, holder Candidate) (Placement, bool) {
 
 // wouldServe reports whether clients of all these addresses can be expected to reach c, and to get an answer there.
 func wouldServe(c Candidate, addresses []Address) bool {
-	if s := c.service(); c.Report.noServer() || s != nil && (s.Dead || s.Empty) {
+	if s := c.reportedService(); c.Report.hasNoServer() || s != nil && (s.Dead || s.Empty) {
 		return false
 	}
 	return !slices.ContainsFunc(addresses, func(a Address) bool {
-		s := a.Reach.standing(c.Member.ID)
+		s := a.Reach.enforcedStanding(c.Member.ID)
 		return s.Unreachable != "" || s.Doubtful || slices.Contains(a.Refused, c.Member.ID)
 	})
 }
 
-// mayNotBeReached reports whether c must not take a from an eligible holder, because clients might not reach it.
-func (p *placer) mayNotBeReached(a Address, c Candidate) bool {
-	return slices.ContainsFunc(p.movingWith(a), func(each Address) bool {
-		// After a trial that has failed, a move by priority would only be a second trial.
-		return each.Reach.standing(c.Member.ID).MayNotPreempt || each.Reach.Enforced && each.Reach.TrialFailed
+// mightBeUnreachable reports whether clients might not reach c, so that c must not take a from an eligible holder.
+func (p *placer) mightBeUnreachable(a Address, c Candidate) bool {
+	return slices.ContainsFunc(p.addressesMovingWith(a), func(each Address) bool {
+		// If the last move has not made the address reachable, a move by priority would only repeat that attempt.
+		return each.Reach.enforcedStanding(c.Member.ID).MayNotPreempt || each.Reach.Enforced && each.Reach.TrialFailed
 	})
 }
 
-// refuseUnreachable returns why an operator may not move a to c: clients would not reach c, and they would reach another
-// balancer, which may be the holder.
+// refuseUnreachable returns why an operator may not move a to c. The move is refused if clients would not reach c but would
+// reach another balancer, which may be the holder.
 func (p *placer) refuseUnreachable(a Address, c Candidate) (why Reason, refused bool) {
-	better := func(other Candidate) bool {
-		return eligible(other) && p.unreachableFor(a, other) < p.unreachableFor(a, c)
+	isMoreReachable := func(other Candidate) bool {
+		return isEligible(other) && p.countUnreachable(a, other) < p.countUnreachable(a, c)
 	}
-	if !slices.ContainsFunc(p.Members, better) {
+	if !slices.ContainsFunc(p.Members, isMoreReachable) {
 		return Reason{}, false
 	}
-	for _, each := range p.movingWith(a) {
-		if cause := each.Reach.standing(c.Member.ID).Unreachable; cause != "" {
-			return Reason{Code: ReasonPubliclyUnreachable, Member: c.label(), Detail: cause}, true
+	for _, each := range p.addressesMovingWith(a) {
+		if cause := each.Reach.enforcedStanding(c.Member.ID).Unreachable; cause != "" {
+			return Reason{Code: ReasonPubliclyUnreachable, Member: c.displayName(), Detail: cause}, true
 		}
 	}
 	return Reason{}, false
@@ -85,7 +88,8 @@ func (p *placer) refuseUnreachable(a Address, c Candidate) (why Reason, refused 
 func RefuseDrain(v View, id string) (why Reason, refused bool) {
 	p := newPlacer(v, v.Since)
 	for _, a := range v.Addresses {
-		if targets := p.targets(a); a.Holder == id && len(targets) > 0 {
+		targets := p.rankTargets(a)
+		if a.Holder == id && len(targets) > 0 {
 			if why, refused := p.refuseUnreachable(a, targets[0]); refused {
 				return why, true
 			}

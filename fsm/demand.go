@@ -11,27 +11,28 @@ import (
 const (
 	// SizeHalfLife is the time after which an answer counts half as much for the size of its backend.
 	SizeHalfLife = time.Hour
-	// UsedFor is how long a balancer reports a backend as used. The Demand is renewed as often, so it misses no use.
+	// UsedFor is how long a balancer reports a backend as used. The Demand is renewed at the same interval, so that it
+	// misses no use.
 	UsedFor = time.Hour
-	// demandFor is how long a backend stays in the Demand after its last use.
-	demandFor = 24 * time.Hour
+	// demandRetention is how long a backend stays in the Demand after its last use.
+	demandRetention = 24 * time.Hour
 
-	// The Demand has the busiest backends, and some more that clients miss on a holder.
+	// The Demand holds the maxBusiest busiest backends, and up to maxMissed further backends that clients miss on a holder.
 	maxBusiest = 64
 	maxMissed  = 32
 
-	// A size is outdated when it has grown by this factor, and to minOutdated answers at least. Steady traffic causes ever
-	// fewer entries that way.
-	outdatedFactor = 4
-	minOutdated    = 64
+	// A logged size is outdated once the real size is outdatedFactor times as large, and at least minOutdatedSize. Steady
+	// traffic therefore causes log entries at ever longer intervals.
+	outdatedFactor  = 4
+	minOutdatedSize = 64
 )
 
-// Demand is the backends that clients have used on a holder in the last day. It is in the log because a standby has no
-// clients: it learns here which backends it must report on.
+// Demand lists the backends that clients have used on a holder in the last day. A standby has no clients, so it learns from
+// the Demand in the log which backends it must report on.
 type Demand struct {
 	// Backends are sorted by size, the largest first.
 	Backends []Usage `json:"backends,omitempty"`
-	// At is when the leader of that time made this Demand, by its clock.
+	// At is when the Demand was made, by the clock of the leader of that time.
 	At time.Time `json:"at,omitzero"`
 	Receipt
 }
@@ -41,7 +42,7 @@ type Usage struct {
 	Name string `json:"name"`
 	// Size is as in Backend. It is 0 if no server has answered.
 	Size int `json:"size,omitempty"`
-	// Idle is how long no holder has reported the backend as used.
+	// Idle is the time since a holder last reported the backend as used.
 	Idle time.Duration `json:"idle,omitempty"`
 }
 
@@ -54,37 +55,38 @@ func (d Demand) Find(name string) (Usage, bool) {
 	return d.Backends[i], true
 }
 
-// next returns the Demand after the holders have reported these backends. due says that it differs enough to be worth an
-// entry in the log.
-func (d Demand) next(reported []Backend, now time.Time) (next Demand, due bool) {
+// withReported returns d updated with the backends that the holders have reported. due says that the result differs enough
+// from d to be worth an entry in the log.
+func (d Demand) withReported(reported []Backend, now time.Time) (withReported Demand, due bool) {
 	age := d.age(d.At, now)
-	usages, missed := d.aged(age), map[string]bool{}
+	usages := d.usagesAfter(age)
+	missed := map[string]bool{}
 	for _, b := range reported {
 		if b.Used && !b.Port {
 			usages[b.Name] = Usage{Name: b.Name, Size: max(b.Size, usages[b.Name].Size)}
 			missed[b.Name] = missed[b.Name] || b.State == BackendBroken && b.Missed
 		}
 	}
-	next.At = now.UTC()
-	for i, u := range slices.SortedFunc(maps.Values(usages), largestFirst) {
-		if i < maxBusiest || missed[u.Name] && len(next.Backends) < maxBusiest+maxMissed {
-			next.Backends = append(next.Backends, u)
+	withReported.At = now.UTC()
+	for i, u := range slices.SortedFunc(maps.Values(usages), compareLargestFirst) {
+		if i < maxBusiest || missed[u.Name] && len(withReported.Backends) < maxBusiest+maxMissed {
+			withReported.Backends = append(withReported.Backends, u)
 		}
 	}
 	outdated := slices.ContainsFunc(reported, func(b Backend) bool {
-		_, kept := next.Find(b.Name)
-		return kept && b.Used && d.understates(b)
+		_, kept := withReported.Find(b.Name)
+		return kept && b.Used && d.isOutdatedFor(b)
 	})
-	return next, outdated || len(d.Backends) > 0 && age >= UsedFor
+	return withReported, outdated || len(d.Backends) > 0 && age >= UsedFor
 }
 
-func largestFirst(a, b Usage) int { return cmp.Or(b.Size-a.Size, cmp.Compare(a.Name, b.Name)) }
+func compareLargestFirst(a, b Usage) int { return cmp.Or(b.Size-a.Size, cmp.Compare(a.Name, b.Name)) }
 
-// aged returns the usages as they are after some time without clients, by name.
-func (d Demand) aged(age time.Duration) map[string]Usage {
+// usagesAfter returns the usages by name, as they are after the time age has passed without clients.
+func (d Demand) usagesAfter(age time.Duration) map[string]Usage {
 	usages := map[string]Usage{}
 	for _, u := range d.Backends {
-		if age < demandFor-u.Idle {
+		if age < demandRetention-u.Idle {
 			usages[u.Name] = Usage{Name: u.Name, Size: int(math.Ceil(DecaySize(float64(u.Size), age))), Idle: u.Idle + age}
 		}
 	}
@@ -96,19 +98,20 @@ func DecaySize(size float64, after time.Duration) float64 {
 	return size * math.Exp2(-after.Hours()/SizeHalfLife.Hours())
 }
 
-// understates reports whether d lacks something that matters about b, which clients use on a holder.
-func (d Demand) understates(b Backend) bool {
+// isOutdatedFor reports whether d must be logged again because of b, a backend that clients use on a holder. That is the
+// case if b belongs in d and is missing, or if b has outgrown its logged size.
+func (d Demand) isOutdatedFor(b Backend) bool {
 	logged, known := d.Find(b.Name)
 	missed := b.State == BackendBroken && b.Missed
 	switch {
 	case !known && (missed || len(d.Backends) < maxBusiest):
 		return true
-	case !known: // it must displace another backend
+	case !known: // The Demand is full, so b must outgrow the smallest of the busiest backends.
 		logged = d.Backends[maxBusiest-1]
-	case missed && !b.Backup: // the address may be about to move, and the next holder does not know this size
+	case missed && !b.Backup: // The address may be about to move, and the next holder does not know this size.
 		return b.Size > logged.Size
 	case logged.Size == 0:
 		return b.Size > 0
 	}
-	return b.Size >= max(outdatedFactor*logged.Size, minOutdated)
+	return b.Size >= max(outdatedFactor*logged.Size, minOutdatedSize)
 }

@@ -28,7 +28,7 @@ func TestDemandAtRest(t *testing.T) {
 			reported = append(reported, used(fmt.Sprint("site", i), int(sizes[i])))
 		}
 		slices.SortFunc(reported, func(a, b Backend) int { return b.Size - a.Size })
-		if next, due := d.next(reported[:80], start.Add(at)); due {
+		if next, due := d.withReported(reported[:80], start.Add(at)); due {
 			d = next
 			entries[int(at.Hours())]++
 		}
@@ -43,7 +43,7 @@ func TestDemandKeepsWhatMatters(t *testing.T) {
 	for i := range maxBusiest {
 		busy = append(busy, used(fmt.Sprint("site", i), 1000))
 	}
-	full, _ := Demand{}.next(busy, start)
+	full, _ := Demand{}.withReported(busy, start)
 	for name, tc := range map[string]struct {
 		reported Backend
 		after    time.Duration
@@ -58,7 +58,7 @@ func TestDemandKeepsWhatMatters(t *testing.T) {
 		"a backend without clients for a day": {Backend{}, 24 * time.Hour, "site1", false},
 	} {
 		d := full
-		if next, due := d.next([]Backend{tc.reported}, start.Add(tc.after)); due {
+		if next, due := d.withReported([]Backend{tc.reported}, start.Add(tc.after)); due {
 			d = next
 		}
 		if _, got := d.Find(tc.has); got != tc.want {
@@ -72,7 +72,7 @@ func TestLargestReportFits(t *testing.T) {
 	var checks []Check
 	for i := range 32 {
 		s := &Service{}
-		for j := range maxReported {
+		for j := range maxReportedBackends {
 			s.Backends = append(s.Backends, Backend{
 				Name: fmt.Sprintf("%032d%032d", i, j), State: BackendUnknown, Size: 1 << 40,
 				Used: true, Proven: true, Backup: true, Observed: true, Missed: true, Errors: true, Failing: true,
@@ -91,9 +91,9 @@ func TestServiceOfSeveralHAProxies(t *testing.T) {
 	web := &Service{Backends: []Backend{used("web", 9), {Name: "db", State: BackendAbsent}}}
 	db := &Service{Dead: true, Backends: []Backend{{Name: "web", State: BackendAbsent}, used("db", 9)}}
 	s := ServiceOf([]Check{{Service: db}, {}, {Service: web}})
-	site, _ := s.backend("web")
-	database, _ := s.backend("db")
-	if s.Dead || site.State != BackendWorks || !s.lost(database) {
+	site, _ := s.findBackend("web")
+	database, _ := s.findBackend("db")
+	if s.Dead || site.State != BackendWorks || !s.isMissedByClients(database) {
 		t.Errorf("%+v", s)
 	}
 }

@@ -7,15 +7,15 @@ import (
 	"reflect"
 )
 
-// MaxCommand is the largest encoded Command, in bytes. A real one has a few hundred. A health report
-// has 256 more for each check, and up to 200 for each of its backends.
+// MaxCommand is the maximum size of an encoded Command, in bytes. A typical command has a few hundred bytes. A health report
+// needs 256 more for each check, and up to 200 for each of its backends.
 const MaxCommand = 64 << 10
 
 // commandVersion is the version of the envelope. It rises only when an older version
 // must not apply even the fields that it knows; a new kind of command does not raise it.
 const commandVersion = 1
 
-// ErrNewer means that a newer release has written a command or a snapshot that this one cannot read.
+// ErrNewer means that a newer release has written a command or a snapshot that this release cannot read.
 var ErrNewer = errors.New("install the release that wrote it, or a newer one")
 
 // envelope is an encoded Command: {"v":1,"report":{...}}.
@@ -27,7 +27,7 @@ type envelope struct {
 // Encode returns c as it is stored in the log: a JSON object with the version and the one
 // field that is set, at most MaxCommand bytes.
 func (c Command) Encode() ([]byte, error) {
-	if n := c.fieldsSet(); n != 1 {
+	if n := c.countSetFields(); n != 1 {
 		return nil, fmt.Errorf("encode command: %d fields are set, exactly one is allowed", n)
 	}
 	b, err := json.Marshal(envelope{commandVersion, c})
@@ -44,10 +44,10 @@ func (c Command) Encode() ([]byte, error) {
 // skips it; unknown fields inside a known command are ignored.
 func DecodeCommand(b []byte) (Command, error) {
 	var e envelope
-	if err := decode(b, MaxCommand, commandVersion, &e); err != nil {
+	if err := decodeVersioned(b, MaxCommand, commandVersion, &e); err != nil {
 		return Command{}, fmt.Errorf("decode command: %w", err)
 	}
-	switch n := e.fieldsSet(); {
+	switch n := e.countSetFields(); {
 	case n == 0:
 		return Command{}, fmt.Errorf("decode command: no known field is set: %w", ErrNewer)
 	case n > 1:
@@ -56,9 +56,9 @@ func DecodeCommand(b []byte) (Command, error) {
 	return e.Command, nil
 }
 
-// decode reads a JSON object of at most limit bytes into out. Its field "v" is the version, of which this release knows
-// those up to known. It is read first, because the other fields of a newer version may have other types.
-func decode(b []byte, limit, known int, out any) error {
+// decodeVersioned reads a JSON object of at most limit bytes into out. It fails if the version in the field "v" is above
+// maxVersion. The version is read first, because the other fields of a newer version may have other types.
+func decodeVersioned(b []byte, limit, maxVersion int, out any) error {
 	if len(b) > limit {
 		return fmt.Errorf("more than %d bytes", limit)
 	}
@@ -71,17 +71,17 @@ func decode(b []byte, limit, known int, out any) error {
 	switch {
 	case head.V < 1:
 		return fmt.Errorf("version %d, at least 1 is allowed", head.V)
-	case head.V > known:
-		return fmt.Errorf("version %d, this release reads %d: %w", head.V, known, ErrNewer)
+	case head.V > maxVersion:
+		return fmt.Errorf("version %d, this release reads %d: %w", head.V, maxVersion, ErrNewer)
 	}
 	return json.Unmarshal(b, out)
 }
 
-// fieldsSet returns the number of fields that are set.
-func (c Command) fieldsSet() int {
+// countSetFields returns how many fields of c are not nil. A valid command has exactly one.
+func (c Command) countSetFields() int {
 	n := 0
 	for _, field := range reflect.ValueOf(c).Fields() {
-		n += toInt(!field.IsNil())
+		n += boolToInt(!field.IsNil())
 	}
 	return n
 }

@@ -22,10 +22,10 @@ func (e *NotLeaderError) Error() string {
 // what to do instead.
 type RefusedError struct {
 	Message string
-	// Kind is set if a caller may have a remedy of its own. Older builds never set it.
+	// Kind lets a caller choose a remedy of its own. It is empty for most refusals, and older builds never set it.
 	Kind RefusalKind
-	// Fact is the part of Message that says why, and Member the host:port of the node that it is about. Only a refusal
-	// with a Kind has them.
+	// Fact is the part of Message that says why. Member is the host:port of the node that the refusal is about. Both are set
+	// only together with Kind.
 	Fact, Member string
 }
 
@@ -41,7 +41,8 @@ const (
 	RefusedUnreachable   RefusalKind = "unreachable"    // join: the leader cannot reach the node at Member
 )
 
-// Refuse returns a RefusedError of a kind, whose Message is the fact and then the advice, which begins with its punctuation.
+// Refuse returns a RefusedError of the given kind. Its Message is fact followed by advice, so advice must begin with
+// punctuation, such as "; ".
 func Refuse(kind RefusalKind, member, fact, advice string) error {
 	return &RefusedError{Message: fact + advice, Kind: kind, Fact: fact, Member: member}
 }

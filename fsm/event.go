@@ -23,7 +23,7 @@ const (
 // EventKind is the subject of an Event.
 type EventKind string
 
-// The kinds of events. All but the first two are problems.
+// The kinds of events. All kinds except EventRole and EventMoved are problems.
 const (
 	// EventRole: the node's state has changed from Was to State, because of Reason.
 	EventRole EventKind = "role"
@@ -45,11 +45,13 @@ const (
 	EventUnreachable EventKind = "unreachable"
 	// EventBridged: the balancer of the member Subject is down, and others serve its clients through the bridge.
 	EventBridged EventKind = "bridged"
-	// EventDisk and those below: the disk of the member Subject is full, its clock is wrong, it resolves no names, or
-	// its clients get a certificate that has ended, or will soon.
-	EventDisk        EventKind = "disk"
-	EventClock       EventKind = "clock"
-	EventDNS         EventKind = "dns"
+	// EventDisk: the disk of the member Subject is full.
+	EventDisk EventKind = "disk"
+	// EventClock: the clock of the member Subject is wrong.
+	EventClock EventKind = "clock"
+	// EventDNS: the member Subject resolves no names.
+	EventDNS EventKind = "dns"
+	// EventCertificate: clients of the member Subject get a certificate that has expired, or will expire soon.
 	EventCertificate EventKind = "certificate"
 	// EventHAProxyConfig: haproxy.cfg on the member Subject no longer fits its buoy.yaml.
 	EventHAProxyConfig EventKind = "haproxy_cfg"
@@ -62,8 +64,8 @@ const (
 // Phase is the phase of a problem; it is empty in other events.
 type Phase string
 
-// The phases of a problem. Only the leader reports problems: they lapse when it loses leadership, and
-// the new leader reports those that remain.
+// The phases of a problem. Only the leader reports problems. Its problems lapse when it loses the leadership, and the new
+// leader reports the problems that remain.
 const (
 	PhaseBegan  Phase = "began"
 	PhaseOver   Phase = "over"
@@ -82,10 +84,10 @@ type Event struct {
 	Code   Code
 	Stages Stages
 
-	// State is the node's state, empty before the first EventRole. Was is the previous one.
+	// State is the node's state, empty before the first EventRole. Was is the previous state.
 	State, Was VRRP
-	// IP is the address to which State applies if the addresses are spread: a node may hold one and be
-	// the backup for another. The zero one means all.
+	// IP is the address to which State applies if the addresses are spread, because a node may then hold one address and be
+	// the backup for another. The zero Addr means all addresses.
 	IP   netip.Addr
 	Term uint64
 	// Leader is the leader's name, empty if none is known.

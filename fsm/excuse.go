@@ -5,30 +5,32 @@ import (
 	"time"
 )
 
-// excuseTime is how long an Excuse waits for the transfer that it belongs to.
-const excuseTime = time.Minute
+// excuseTimeout is how long an Excuse stays in the log while its member holds no address. The Excuse is logged before its
+// transfer, so it must outlast the move.
+const excuseTimeout = time.Minute
 
 // Excuse records what did not work at a member when an operator transferred an address to it. The operator has chosen the
-// member in spite of that, so this Failure does not take the address away again. The Excuse ends when the member has
-// recovered, or has no address any more.
+// member in spite of the Failure, so that Failure does not take the address away again. The Excuse ends when the member has
+// recovered, or no longer holds an address.
 type Excuse struct {
 	Member string `json:"member"`
-	// Failure is the zero one in the command that ends an Excuse.
+	// Failure is empty in the command that ends an Excuse.
 	Failure Failure   `json:"failure,omitzero"`
 	At      time.Time `json:"at"`
 	Receipt
 }
 
-// ExcuseFor returns the entry that must precede a transfer to the member id; none if everything works there.
+// ExcuseFor returns the command that must be logged before a transfer to the member id. It returns nil if everything works
+// at that member.
 func ExcuseFor(v View, id string, now time.Time) []Command {
 	p := newPlacer(v, now)
-	c, _ := p.member(id)
-	s := c.service()
-	if !p.comparable || s == nil {
+	c, _ := p.findMember(id)
+	s := c.reportedService()
+	if !p.backendsComparable || s == nil {
 		return nil
 	}
 	faulty := slices.DeleteFunc(slices.Clone(s.Backends), func(b Backend) bool { return b.State == BackendWorks })
-	f := failureOf(faulty, s.Lowered || c.Report.noServer())
+	f := newFailure(faulty, s.Lowered || c.Report.hasNoServer())
 	if f == (Failure{}) {
 		return nil
 	}
@@ -37,27 +39,29 @@ func ExcuseFor(v View, id string, now time.Time) []Command {
 
 // Excused returns the backends and ports in the Excuse of c that it still cannot serve.
 func (c Candidate) Excused() []string {
-	if c.service() == nil {
+	if c.reportedService() == nil {
 		return nil
 	}
 	return slices.DeleteFunc(c.Excuse.Failure.Names(), func(name string) bool {
-		b, _ := c.service().backend(name)
-		return b.State == BackendWorks || b.State == BackendUnknown && !c.Report.noServer()
+		b, _ := c.reportedService().findBackend(name)
+		return b.State == BackendWorks || b.State == BackendUnknown && !c.Report.hasNoServer()
 	})
 }
 
-// remainingExcuse returns what is left of the Excuse of c.
+// remainingExcuse returns the part of the excused Failure of c that still applies. The result is empty if the Excuse is
+// over.
 func (p *placer) remainingExcuse(c Candidate) Failure {
 	holds := slices.ContainsFunc(p.Addresses, func(a Address) bool { return a.Holder == c.Member.ID })
 	switch {
-	case !holds && !p.Paused && c.Excuse.age(c.Excuse.At, p.now) >= excuseTime:
+	case !holds && !p.Paused && c.Excuse.age(c.Excuse.At, p.now) >= excuseTimeout:
 		return Failure{}
-	case c.service() == nil: // its daemon is starting
+	case c.reportedService() == nil: // The member's daemon is starting, so nothing is known yet.
 		return c.Excuse.Failure
 	}
 	return c.Excuse.Failure.remainingAt(c.Report)
 }
 
+// putExcuse stores e. If e has no Failure, or its member is unknown, it deletes the member's Excuse instead.
 func (s *State) putExcuse(e Excuse) {
 	if _, member := s.Members[e.Member]; !member || e.Failure == (Failure{}) {
 		delete(s.Excuses, e.Member)

@@ -14,12 +14,13 @@ import (
 // snapshotVersion rises when an older version could not read a snapshot.
 const snapshotVersion = 1
 
-// MaxSnapshot is the largest snapshot that Restore reads, in bytes. A real one has about ten kilobytes.
+// MaxSnapshot is the maximum size of a snapshot that Restore reads, in bytes. A typical snapshot has about ten kilobytes.
 const MaxSnapshot = 4 << 20
 
-// FSM is the raft.FSM: State, and the Commands that change it. Safe for concurrent use.
+// FSM implements raft.FSM: it holds the State, and applies Commands to it. It is safe for concurrent use.
 type FSM struct {
-	// Stored is the index of the last entry that is older than this process. Set it before the first entry is applied.
+	// Stored is the index of the last entry that was already in the log when this process started. Entries up to that index
+	// get no Receipt. Set it before the first entry is applied.
 	Stored uint64
 
 	mu    sync.RWMutex
@@ -31,7 +32,7 @@ var _ raft.FSM = (*FSM)(nil)
 // New returns the FSM of a node without a cluster.
 func New() *FSM {
 	f := &FSM{}
-	f.state.fill()
+	f.state.initMaps()
 	return f
 }
 
@@ -70,7 +71,7 @@ func (f *FSM) ClusterID() string {
 	return f.state.ClusterID
 }
 
-// Apply is ApplyAt for an entry whose Arrival is not known.
+// Apply applies an entry without recording when it was received. See ApplyAt.
 func (f *FSM) Apply(l *raft.Log) any { return f.ApplyAt(l, time.Time{}) }
 
 // ApplyAt changes State by one committed entry and returns an Applied. It skips an entry that this version cannot read,
@@ -78,10 +79,10 @@ func (f *FSM) Apply(l *raft.Log) any { return f.ApplyAt(l, time.Time{}) }
 func (f *FSM) ApplyAt(l *raft.Log, now time.Time) any {
 	c, err := DecodeCommand(l.Data)
 	if err != nil {
-		return warn("entry %d skipped: %v", l.Index, err)
+		return appliedWithWarning("entry %d skipped: %v", l.Index, err)
 	}
 	if l.Index > f.Stored {
-		c.arrive(now)
+		c.setReceivedAt(now)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -120,7 +121,7 @@ func (f *FSM) Restore(in io.ReadCloser) error {
 	var s snapshot
 	b, err := io.ReadAll(io.LimitReader(in, MaxSnapshot+1))
 	if err == nil {
-		err = decode(b, MaxSnapshot, snapshotVersion, &s)
+		err = decodeVersioned(b, MaxSnapshot, snapshotVersion, &s)
 	}
 	if err == nil && s.State == nil {
 		err = errors.New("no state in it")
@@ -128,7 +129,7 @@ func (f *FSM) Restore(in io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
-	s.State.fill()
+	s.State.initMaps()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.state = *s.State

@@ -140,11 +140,11 @@ func TestApply(t *testing.T) {
 		that any
 	}{
 		{entry{Command{Found: &Found{"x"}}, 4}, Applied{}, func(s State) any { return s.ClusterID }, "x"},
-		{entry{Command{Found: &Found{"y"}}, 4}, warn("this is cluster x already, not y"), func(s State) any { return s.ClusterID }, "x"},
-		{entry{Command{Report: &Report{Member: "a"}}, 4}, warn(`a report of "a", which is no member`), func(s State) any { return len(s.Reports) }, 0},
+		{entry{Command{Found: &Found{"y"}}, 4}, appliedWithWarning("this is cluster x already, not y"), func(s State) any { return s.ClusterID }, "x"},
+		{entry{Command{Report: &Report{Member: "a"}}, 4}, appliedWithWarning(`a report of "a", which is no member`), func(s State) any { return len(s.Reports) }, 0},
 		{entry{Command{Member: &Member{ID: "a", Name: "old"}}, 4}, Applied{}, func(s State) any { return s.Members["a"].Name }, "old"},
 		{entry{Command{Member: &Member{ID: "a", Name: "new"}}, 4}, Applied{}, func(s State) any { return s.Members["a"].Name }, "new"},
-		{entry{Command{Member: &Member{Name: "b"}}, 4}, warn(`a member without an ID (name "b")`), func(s State) any { return len(s.Members) }, 1},
+		{entry{Command{Member: &Member{Name: "b"}}, 4}, appliedWithWarning(`a member without an ID (name "b")`), func(s State) any { return len(s.Members) }, 1},
 		{entry{Command{Report: &Report{Member: "a", Boot: "1", Seq: 5, Priority: 5}}, 4}, Applied{}, func(s State) any { return s.Reports["a"].Priority }, 5},
 		{entry{Command{Report: &Report{Member: "a", Boot: "1", Seq: 5, Priority: 6}}, 4}, Applied{}, func(s State) any { return s.Reports["a"].Priority }, 5},
 		{entry{Command{Report: &Report{Member: "a", Boot: "1", Seq: 6, Priority: 7}}, 4}, Applied{}, func(s State) any { return s.Reports["a"].Priority }, 7},
@@ -161,7 +161,7 @@ func TestApply(t *testing.T) {
 		{entry{Command{Ticket: &Ticket{Epoch: 4, Node: "a", Seq: 2, Released: true}}, 4}, Applied{}, func(s State) any { return s.Ticket.Released }, false},
 		{entry{Command{Ticket: &Ticket{Epoch: 5, Node: "b", Seq: 1}}, 5}, Applied{}, func(s State) any { return s.Ticket.Node }, "b"},
 		{entry{Command{Claim: &Holding{IP: addr(0), Holder: "a"}}, 5}, Applied{}, func(s State) any { return s.Claims[addr(0)].Holder }, "a"},
-		{entry{Command{Claim: &Holding{Holder: "a"}}, 5}, warn(`a claim by "a" without a floating IP`), func(s State) any { return len(s.Claims) }, 1},
+		{entry{Command{Claim: &Holding{Holder: "a"}}, 5}, appliedWithWarning(`a claim by "a" without a floating IP`), func(s State) any { return len(s.Claims) }, 1},
 		// An operator's pin lasts until another handover or another leader.
 		{entry{Command{Handover: &Handover{To: "b", Requested: true}}, 5}, Applied{}, func(s State) any { return s.Pinned }, "b"},
 		{entry{Command{Leads: &Leads{"b"}}, 5}, Applied{}, func(s State) any { return s.Pinned }, "b"},
@@ -169,7 +169,7 @@ func TestApply(t *testing.T) {
 		{entry{Command{Handover: &Handover{To: "b", Requested: true}}, 5}, Applied{}, func(s State) any { return s.Pinned }, "b"},
 		{entry{Command{Handover: &Handover{To: "a"}}, 5}, Applied{}, func(s State) any { return s.Pinned + s.Handover.To }, "a"},
 		// A new drain replaces the old one, and the end of an expired drain does not end the new one.
-		{entry{Command{Drain: &Drain{Member: "b"}}, 5}, warn(`a drain of "b", which is no member`), func(s State) any { return len(s.Drains) }, 0},
+		{entry{Command{Drain: &Drain{Member: "b"}}, 5}, appliedWithWarning(`a drain of "b", which is no member`), func(s State) any { return len(s.Drains) }, 0},
 		{entry{Command{Drain: &Drain{Member: "a", Until: start}}, 5}, Applied{}, func(s State) any { return s.Drains["a"].Until }, start},
 		{entry{Command{Drain: &Drain{Member: "a", Until: later}}, 5}, Applied{}, func(s State) any { return s.Drains["a"].Until }, later},
 		{entry{Command{Undrain: &Undrain{Member: "a", Until: start}}, 5}, Applied{}, func(s State) any { return len(s.Drains) }, 1},

@@ -15,8 +15,8 @@ const (
 	MoveOther Code = "other"
 )
 
-// Moves holds every code that Order.Code may have. The value reports whether such a move is a failover,
-// which means unplanned and caused by a failure.
+// Moves holds every code that Order.Code may have. The value is true if a move with that code is a failover, which is an
+// unplanned move that a failure has caused.
 var Moves = map[Code]bool{
 	MoveFirst:       false,
 	MoveStopped:     true,
@@ -46,7 +46,7 @@ var Moves = map[Code]bool{
 	"self_damped":       false,
 }
 
-// moveCodes holds the reasons that have another code as the cause of a move.
+// moveCodes translates the code of a Reason into the code of a move, where the two differ.
 var moveCodes = map[Code]Code{
 	ReasonNoHolder:     MoveFirst,
 	ReasonStopped:      MoveStopped,
@@ -55,7 +55,8 @@ var moveCodes = map[Code]Code{
 	ReasonServesBetter: ReasonDegraded,
 }
 
-// Move returns the code of a move for this reason. If the holder is not eligible, that is the cause.
+// Move returns the code under which a move for this reason is recorded. If the holder is not eligible, the code says why it
+// is not.
 func (r Reason) Move() Code {
 	code := r.Code
 	if code == ReasonIneligible {

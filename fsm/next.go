@@ -5,25 +5,26 @@ type Step int
 
 // The steps.
 const (
-	StepRest   Step = iota // it is where it belongs; the log may not say so yet
-	StepVerify             // ask the cloud where it is, and write nothing
-	StepMove               // move it to where it belongs
-	StepAdopt              // the cloud has carried out the open order without an answer: record that as a move
-	StepGiveUp             // the cloud has not carried out the open order: delete that, and look at the rest again
+	StepRest   Step = iota // the address is where it belongs, although the log may not say so yet
+	StepVerify             // ask the cloud where the address is, and write nothing
+	StepMove               // move the address to where it belongs
+	StepAdopt              // the cloud has carried out the open order without an answer: record the move
+	StepGiveUp             // the cloud has not carried out the open order: delete the order, and decide again
 )
 
-// NextStep returns the next step for an address that belongs at target. open is the member for which there is an order that
-// the cloud has not answered, "" without one. at is the member at which the cloud has just shown the address, "" if that
-// is none; asked is false if it has not been asked.
-func NextStep(target, open string, asked bool, at string) Step {
-	switch other := open != "" && open != target; {
-	case other && !asked:
+// NextStep returns the next step for an address that belongs at the member target. ordered is the target of an order that
+// the cloud has not answered, or "" if there is no open order. verified says that the cloud has just been asked where the
+// address is. verifiedHolder is then the member that the cloud has named, or "" if no member has the address.
+func NextStep(target, ordered string, verified bool, verifiedHolder string) Step {
+	orderedElsewhere := ordered != "" && ordered != target
+	switch {
+	case orderedElsewhere && !verified:
 		return StepVerify
-	case other && at == open:
+	case orderedElsewhere && verifiedHolder == ordered:
 		return StepAdopt
-	case other:
+	case orderedElsewhere:
 		return StepGiveUp
-	case asked && at == target:
+	case verified && verifiedHolder == target:
 		return StepRest
 	}
 	return StepMove

@@ -5,19 +5,21 @@ import (
 	"slices"
 )
 
-// Outside is what a member knows about the way of clients to the balancers. It holds only facts: JudgeReach draws the
-// conclusions. Nobody may change an Outside that has been reported.
+// Outside is what a member knows about the network path from clients to the balancers. It holds only facts, and JudgeReach
+// draws the conclusions. An Outside must not be changed after it was reported.
 type Outside struct {
-	// Faults are what this machine's kernel lacks to serve clients.
+	// Faults lists the links, routes and addresses that this machine's kernel needs to serve clients, and lacks.
 	Faults []KernelFault `json:"faults,omitempty"`
-	// Public are the machine's own addresses on the clients' side, one for each family. Ports are those that clients use.
+	// Public are the machine's own addresses on the clients' side, one for each family. Ports are the ports that clients use.
 	Public []netip.Addr `json:"public,omitempty"`
 	Ports  []uint16     `json:"ports,omitempty"`
-	// Closed says at which ports of Public and of the floating IPs no program listens. There a refusal is an answer.
+	// Closed lists the ports of Public and of the floating IPs at which no program listens. At these ports, a refused
+	// connection counts as an answer.
 	Closed []netip.AddrPort `json:"closed,omitempty"`
 	// Probes are the results of this member's probes. A probe that has never worked, and has no Proof, is left out.
 	Probes []Probe `json:"probes,omitempty"`
-	// Visits has the floating IPs of this member that have a lost Proof, as soon as it knows whether clients arrive.
+	// Visits says whether new clients arrive, for each floating IP of this member that has a lost Proof. An address is
+	// missing until the member knows.
 	Visits map[netip.Addr]Visits `json:"visits,omitempty"`
 }
 
@@ -25,25 +27,26 @@ type Outside struct {
 type KernelFault struct {
 	IP    netip.Addr `json:"ip"`
 	Cause string     `json:"cause"`
-	// Lasting is set when the fault has lasted for ReturnTime. Without it, the fault has just begun or just ended.
+	// Lasting is set when the fault has lasted for ReturnTime. If it is not set, the fault has just begun or just ended.
 	Lasting bool `json:"lasting,omitempty"`
 }
 
-// outside returns what c says about the way of clients. A member that does not answer says nothing, because its report is
-// out of date.
-func (c Candidate) outside() Outside {
+// outsideReport returns what c has reported about the network path of clients. The result is empty for a member that does
+// not answer, because its report is out of date.
+func (c Candidate) outsideReport() Outside {
 	if !c.watchesOutside() {
 		return Outside{}
 	}
 	return *c.Report.Outside
 }
 
+// watchesOutside reports whether c answers, and reports on the network path of clients.
 func (c Candidate) watchesOutside() bool {
 	return c.Reachable && c.Report != nil && c.Report.Outside != nil
 }
 
-// kernelFault returns the fault that concerns ip; the zero one if there is none.
-func (o Outside) kernelFault(ip netip.Addr) KernelFault {
+// findKernelFault returns the fault that concerns ip, or the zero KernelFault if there is none.
+func (o Outside) findKernelFault(ip netip.Addr) KernelFault {
 	if i := slices.IndexFunc(o.Faults, func(f KernelFault) bool { return f.IP == ip }); i >= 0 {
 		return o.Faults[i]
 	}
@@ -61,8 +64,8 @@ const (
 	ProbePublicAddress ProbeKind = "public_address"
 	// ProbeAPIFromFloatingIP is a holder's connection from a floating IP to the cloud's API.
 	ProbeAPIFromFloatingIP ProbeKind = "api_from_floating_ip"
-	// ProbeAPIFromPublicAddress is a balancer's connection from its own address to the cloud's API. It is only made while it
-	// matters whether that balancer's network works.
+	// ProbeAPIFromPublicAddress is a balancer's connection from its own address to the cloud's API. A balancer makes this
+	// probe only while it matters whether its network works.
 	ProbeAPIFromPublicAddress ProbeKind = "api_from_public_address"
 )
 
@@ -82,10 +85,10 @@ type ProbeResult string
 
 // The results of probes.
 const (
-	ProbeAnswered ProbeResult = "answered" // but not yet ten times in a row
-	ProbeSteady   ProbeResult = "steady"   // ten times in a row
-	ProbeLossy    ProbeResult = "lossy"    // three of ten were lost, or it was silent, and it has not been steady since
-	ProbeSilent   ProbeResult = "silent"   // the last four were lost or refused
+	ProbeAnswered ProbeResult = "answered" // answered, but not yet ten times in a row
+	ProbeSteady   ProbeResult = "steady"   // answered ten times in a row
+	ProbeLossy    ProbeResult = "lossy"    // lost three times of ten or silent, and not steady since
+	ProbeSilent   ProbeResult = "silent"   // lost or refused four times in a row
 )
 
 // Visits says whether new clients have connected to a holder since its probes were lost.
@@ -99,7 +102,7 @@ const (
 	VisitsHidden Visits = "hidden"
 )
 
-// PublicAddress returns the own public address of the same family as ip; the zero Addr if there is none.
+// PublicAddress returns the machine's own public address of the same family as ip, or the zero Addr if there is none.
 func (o Outside) PublicAddress(ip netip.Addr) netip.Addr {
 	if i := slices.IndexFunc(o.Public, func(own netip.Addr) bool { return own.Is4() == ip.Is4() }); i >= 0 {
 		return o.Public[i]

@@ -5,62 +5,65 @@ import (
 	"time"
 )
 
-// challenge is the answer to the question whether a standby takes an address from its eligible holder.
-type challenge struct {
+// challengeResult says whether, when and why a standby takes an address from its eligible holder.
+type challengeResult struct {
 	outranks bool
-	due      time.Time // from when it may take over; zero if it may not
+	due      time.Time // when the standby may take over; zero if it may not
 	why      Reason
 }
 
-// challenge weighs the standby c against the eligible holder of a. Only against a standby that would serve its clients
-// better does the holder lose its soft_weight.
-func (p *placer) challenge(a Address, holder, c Candidate) challenge {
+// challengeHolder decides whether the standby c takes a from its eligible holder. The holder's priority is lowered by its
+// soft_weight only against a standby that would serve the clients better.
+func (p *placer) challengeHolder(a Address, holder, c Candidate) challengeResult {
 	compared := p.compareService(holder, c)
-	tolerated := p.FailedTrial.with(a.Trial).with(holder.Excuse.Failure)
-	better := holder.movesForBackends() && compared.without(tolerated).better()
-	outranks := p.outranks(c, holder)
-	if better { // this outweighs how many addresses each has
+	tolerated := p.FailedTrial.mergedWith(a.Trial).mergedWith(holder.Excuse.Failure)
+	better := holder.allowsMoveForBackends() && compared.ignoringFailure(tolerated).isStandbyBetter()
+	outranks := p.outranksHolder(c, holder)
+	if better { // Better service counts more than an even spread of the addresses.
 		holder = holder.withSoftWeight()
-		outranks = c.priority() > holder.priority()
+		outranks = c.effectivePriority() > holder.effectivePriority()
 	}
-	due, why := p.preemption(a, holder, c, better)
-	if objection, found := p.objection(a, holder, c, compared); found && !better {
-		due, why.Code, why.Detail = time.Time{}, objection.Code, objection.Detail
+	due, why := p.decidePreemption(a, holder, c, better)
+	if objection, found := p.findObjection(a, holder, c, compared); found && !better {
+		due = time.Time{}
+		why.Code, why.Detail = objection.Code, objection.Detail
 	}
-	if !due.IsZero() && p.comparable && holder.service() != nil && !compared.revives {
-		why = why.because(compared, better, holder.service().Lowered && c.service() != nil && !c.service().Lowered)
+	if !due.IsZero() && p.backendsComparable && holder.reportedService() != nil && !compared.revives {
+		onlyHolderLowered := holder.reportedService().Lowered && c.reportedService() != nil && !c.reportedService().Lowered
+		why = why.withFailure(compared, better, onlyHolderLowered)
 	}
-	return challenge{outranks, due, why}
+	return challengeResult{outranks: outranks, due: due, why: why}
 }
 
-// because returns r with the Failure of the holder for which the address moves, so that the move is on trial.
-func (r Reason) because(compared comparison, better, lowered bool) Reason {
-	r.Failure = failureOf(compared.observed, false) // that comes and goes, so even a preemption may take it along
+// withFailure returns r with the holder's Failure that causes the move. Recording the Failure puts the move on trial.
+func (r Reason) withFailure(compared serviceComparison, better, lowered bool) Reason {
+	// A failure that HAProxy observes in the clients' requests comes and goes, so it may follow even a plain preemption.
+	r.Failure = newFailure(compared.observed, false)
 	if better || lowered {
-		r.Failure = r.Failure.with(failureOf(compared.lost, lowered))
+		r.Failure = r.Failure.mergedWith(newFailure(compared.lost, lowered))
 	}
 	if better {
-		names := namesOf(compared.restored)
+		names := backendNames(compared.restored)
 		r.Code, r.Detail = ReasonServesBetter, ListNames(names, len(names))
 	}
 	return r
 }
 
-// preemption returns the time from which c may take the address from the eligible holder if it outranks it, and why. The time
-// is zero if c may not. better says that c would serve the clients better.
-func (p *placer) preemption(a Address, holder, c Candidate, better bool) (due time.Time, why Reason) {
-	why = Reason{Member: c.label(), Rank: c.priority(), Over: holder.priority()}
-	// If c has lost as much by its own checks, the cause may be common to both, such as shared backends:
-	// a move would not help.
-	degraded := better || holder.Report.Health == HealthDegraded && holder.penalty() > c.penalty()
+// decidePreemption returns the time from which c may take the address from the eligible holder, provided that c outranks the
+// holder, and the reason. The time is zero if c may not take the address. better says that c would serve the clients better.
+func (p *placer) decidePreemption(a Address, holder, c Candidate, better bool) (due time.Time, why Reason) {
+	why = Reason{Member: c.displayName(), Rank: c.effectivePriority(), Over: holder.effectivePriority()}
+	// If the checks of c have lowered its priority as much, both may have the same fault, such as shared backends. A move
+	// would then not help.
+	degraded := better || holder.Report.Health == HealthDegraded && holder.priorityPenalty() > c.priorityPenalty()
 	switch {
 	case slices.Contains(a.Refused, c.Member.ID):
 		why.Code, why.IP = ReasonRefused, a.IP
-	case p.mayNotBeReached(a, c):
+	case p.mightBeUnreachable(a, c):
 		why.Code = ReasonMayNotBeReached
 	case c.Damped() && (!better || len(a.Flaps) >= maxFlaps):
 		why.Code, why.Flaps = ReasonDamped, c.Faults
-	case c.Report.noServer() && !better:
+	case c.Report.hasNoServer() && !better:
 		why.Code = ReasonNoServer
 	case a.Pinned == a.Holder && !degraded:
 		why.Code = ReasonPinned
@@ -77,18 +80,18 @@ func (p *placer) preemption(a Address, holder, c Candidate, better bool) (due ti
 		}
 		if due.After(p.now) {
 			why.Code, why.Delay = ReasonDelayed, c.Member.PreemptDelay
-		} else if p.Spread && p.count(c, true)+1 < p.count(holder, false) {
+		} else if p.Spread && p.countAddresses(c, true)+1 < p.countAddresses(holder, false) {
 			why.Code = ReasonFewer
 		}
 	}
 	return due, why
 }
 
-// objection returns why the backends speak against a move to c, whatever its rank. They do not if another check has degraded
-// the holder: its operator has said what that is worth.
-func (p *placer) objection(a Address, holder, c Candidate, compared comparison) (why Reason, found bool) {
-	here, there := holder.service(), c.service()
-	if !p.comparable || here == nil || there == nil {
+// findObjection returns why the state of the backends forbids a move to c, whatever the rank of c. There is no objection if
+// more of the holder's other checks fail, because the operator's weights for those checks then decide.
+func (p *placer) findObjection(a Address, holder, c Candidate, compared serviceComparison) (why Reason, found bool) {
+	here, there := holder.reportedService(), c.reportedService()
+	if !p.backendsComparable || here == nil || there == nil {
 		return Reason{}, false
 	}
 	lowered := here.Lowered && !there.Lowered
@@ -97,52 +100,52 @@ func (p *placer) objection(a Address, holder, c Candidate, compared comparison) 
 	switch {
 	case there.Dead && !here.Dead:
 		why.Code, why.Detail = ReasonLacks, "a working HAProxy"
-	case here.Dead, holder.otherFailures() > c.otherFailures():
+	case here.Dead, holder.countOtherFailures() > c.countOtherFailures():
 		return Reason{}, false
-	case p.FailedTrial.holdsAt(here):
+	case p.FailedTrial.blocksMoveFrom(here):
 		why.Code = ReasonFailedTrial
-	case a.Trial.holdsAt(here) && (a.Trial.Observed || a.Trial.remainingAt(holder.Report) != Failure{}):
+	case a.Trial.blocksMoveFrom(here) && (a.Trial.Observed || a.Trial.remainingAt(holder.Report) != Failure{}):
 		why.Code = ReasonOnTrial
-	case excused.Lowered && here.Lowered, compared.better() && !compared.without(excused).better():
+	case excused.Lowered && here.Lowered, compared.isStandbyBetter() && !compared.ignoringFailure(excused).isStandbyBetter():
 		why.Code = ReasonExcused
 	case len(compared.lacking) > 0 && !askedToLeave:
-		why.Code, why.Detail = ReasonLacks, ListNames(namesOf(compared.lacking), len(compared.lacking))
-	case lowered && !compared.better() && mayNotHelp(here, there, compared):
+		why.Code, why.Detail = ReasonLacks, ListNames(backendNames(compared.lacking), len(compared.lacking))
+	case lowered && !compared.isStandbyBetter() && mightShareFailure(here, there, compared):
 		why.Code = ReasonMayNotHelp
 	}
 	return why, why.Code != ""
 }
 
-// otherFailures returns how many checks of c fail, besides a check of HAProxy that has lowered the priority.
-func (c Candidate) otherFailures() int {
+// countOtherFailures returns how many checks of c fail, besides a check of HAProxy that has lowered the priority.
+func (c Candidate) countOtherFailures() int {
 	n := 0
 	for _, check := range c.Report.Checks {
-		n += toInt(check.Known && !check.OK)
+		n += boolToInt(check.Known && !check.OK)
 	}
-	return n - toInt(c.service().Lowered)
+	return n - boolToInt(c.reportedService().Lowered)
 }
 
-// holdsAt reports whether the trial of f keeps the address at a holder with the Service s. It does not if the holder has
-// lowered its priority because of another failure.
-func (f Failure) holdsAt(s *Service) bool {
+// blocksMoveFrom reports whether the trial of f keeps the address at a holder with the Service s. It does not if the holder
+// has lowered its priority because of another failure.
+func (f Failure) blocksMoveFrom(s *Service) bool {
 	return f != Failure{} && (!s.Lowered || f.appearsAt(s))
 }
 
-// mayNotHelp reports whether a standby may be no better off than a holder that has lowered its own priority. Balancers notice
-// a failure that they share, and its end, at different times.
-func mayNotHelp(holder, standby *Service, compared comparison) bool {
+// mightShareFailure reports whether a standby might have the same failure as a holder that has lowered its own priority.
+// Balancers notice the beginning and the end of a shared failure at different times.
+func mightShareFailure(holder, standby *Service, compared serviceComparison) bool {
 	// A monitor URL may also answer 503 because an operator wants the address to leave.
-	asked := holder.MonitorFails && compared.serving && len(compared.lacking) == 0
+	askedToLeave := holder.MonitorFails && compared.serving && len(compared.lacking) == 0
 	switch {
 	case standby.Empty && !holder.Empty, standby.Overdue && !holder.MonitorFails:
 		return true
-	case len(compared.lost) > 0 && len(compared.restored) == 0 && !asked && !standby.Overdue:
+	case len(compared.lost) > 0 && len(compared.restored) == 0 && !askedToLeave && !standby.Overdue:
 		return true
 	case holder.Overdue || standby.Overdue:
 		return false
 	}
 	return slices.ContainsFunc(holder.Backends, func(b Backend) bool {
-		other, listed := standby.backend(b.Name)
+		other, listed := standby.findBackend(b.Name)
 		return b.State == BackendUnknown || b.State != BackendWorks && listed && other.State == BackendUnknown
 	})
 }

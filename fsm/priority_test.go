@@ -59,7 +59,7 @@ func TestRank(t *testing.T) {
 	}
 	for i, a := range ranked {
 		for j, b := range ranked {
-			if got := compare(a, b) > 0; got != (i < j) {
+			if got := compareRank(a, b) > 0; got != (i < j) {
 				t.Errorf("%s outranks %s: %v", a.Member.ID, b.Member.ID, got)
 			}
 		}
@@ -71,11 +71,11 @@ func TestRankIsATotalOrder(t *testing.T) {
 		cs := candidates(t)
 		for _, a := range cs {
 			for _, b := range cs {
-				if same := a.Member.ID == b.Member.ID; same != (compare(a, b) == 0) || compare(a, b) != -compare(b, a) {
+				if same := a.Member.ID == b.Member.ID; same != (compareRank(a, b) == 0) || compareRank(a, b) != -compareRank(b, a) {
 					t.Fatalf("%+v and %+v: neither or both come first", a, b)
 				}
 				for _, c := range cs {
-					if compare(a, b) > 0 && compare(b, c) > 0 && compare(a, c) <= 0 {
+					if compareRank(a, b) > 0 && compareRank(b, c) > 0 && compareRank(a, c) <= 0 {
 						t.Fatalf("not transitive: %+v, %+v, %+v", a, b, c)
 					}
 				}

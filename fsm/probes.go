@@ -2,25 +2,25 @@ package fsm
 
 import "slices"
 
-// probeTally sums up what all members say about one probe of one balancer. Any member's answer counts. A bad result counts
-// only if its member is believed.
-type probeTally struct {
+// probeSummary sums up the results that all members report for one probe of one balancer. An answer counts whichever member
+// gets it. A bad result counts only if it is trusted: see trustsBadResult.
+type probeSummary struct {
 	reported bool // some member has a result
 	answers  bool // some member gets answers, perhaps with losses
 	good     bool // some member gets answers without many losses
-	steady   bool
-	silent   bool // a believed member gets no answer
-	bad      bool // a believed member gets no answer, or loses many
+	steady   bool // some member has got ten answers in a row
+	silent   bool // a trusted member gets no answer
+	bad      bool // a trusted member gets no answer, or loses many
 }
 
-// lost reports whether the probe fails for all members that can tell.
-func (t probeTally) lost() bool { return t.silent && !t.answers }
+// isLost reports whether a trusted member gets no answer, and no other member gets an answer either.
+func (t probeSummary) isLost() bool { return t.silent && !t.answers }
 
-// tally sums up the probes of this kind and port towards the balancer target.
-func (j reachJudge) tally(target Candidate, kind ProbeKind, port uint16) (t probeTally) {
+// summarizeProbes sums up the probes of this kind and port towards the balancer target.
+func (j reachEvaluator) summarizeProbes(target Candidate, kind ProbeKind, port uint16) (t probeSummary) {
 	for _, prober := range j.Members {
-		for _, p := range prober.outside().Probes {
-			if p.Member != target.Member.ID || p.Kind != kind || p.Port != port || !j.concerns(p) {
+		for _, p := range prober.outsideReport().Probes {
+			if p.Member != target.Member.ID || p.Kind != kind || p.Port != port || !j.concernsAddress(p) {
 				continue
 			}
 			t.reported = true
@@ -28,7 +28,7 @@ func (j reachJudge) tally(target Candidate, kind ProbeKind, port uint16) (t prob
 			t.steady = t.steady || p.Result == ProbeSteady
 			if p.Result == ProbeSteady || p.Result == ProbeAnswered {
 				t.good = true
-			} else if j.believes(prober, target, kind) { //lab:believed
+			} else if j.trustsBadResult(prober, target, kind) { //lab:believed
 				t.bad = true
 				t.silent = t.silent || p.Result == ProbeSilent
 			}
@@ -37,17 +37,18 @@ func (j reachJudge) tally(target Candidate, kind ProbeKind, port uint16) (t prob
 	return t
 }
 
-// concerns reports whether p says something about the address that is judged. A machine's own address stands for all
-// floating IPs of its family.
-func (j reachJudge) concerns(p Probe) bool {
+// concernsAddress reports whether p says something about the floating IP that is being evaluated. A probe of a machine's own
+// address counts for all floating IPs of the same family.
+func (j reachEvaluator) concernsAddress(p Probe) bool {
 	if p.Kind == ProbePublicAddress || p.Kind == ProbeAPIFromPublicAddress {
 		return p.IP.Is4() == j.address.IP.Is4()
 	}
 	return p.IP == j.address.IP
 }
 
-// believes reports whether a bad result of prober is the fault of target, and not of the prober or of the cloud's API.
-func (j reachJudge) believes(prober, target Candidate, kind ProbeKind) bool {
+// trustsBadResult reports whether a bad result that prober reports is the fault of target, and not of the prober or of the
+// cloud's API.
+func (j reachEvaluator) trustsBadResult(prober, target Candidate, kind ProbeKind) bool {
 	if kind != ProbeAPIFromFloatingIP {
 		return j.isConnected(prober) || !j.isConnected(target)
 	}
@@ -55,33 +56,38 @@ func (j reachJudge) believes(prober, target Candidate, kind ProbeKind) bool {
 	return j.reachesAPI(target) || slices.ContainsFunc(j.Members, j.reachesAPI) && !j.answersMembers(target)
 }
 
-// isConnected reports whether the public side of c is known to work: it gets an answer, or gives one.
-func (j reachJudge) isConnected(c Candidate) bool {
-	if j.ownKernelFault(c) != "" {
+// isConnected reports whether the public network of c is known to work, because c gets answers to its probes or answers the
+// probes of other members.
+func (j reachEvaluator) isConnected(c Candidate) bool {
+	if j.lastingKernelFault(c) != "" {
 		return false
 	}
-	return j.reachesAPI(c) || j.answersMembers(c) || slices.ContainsFunc(c.outside().Probes, j.isAnswerOfMember)
+	return j.reachesAPI(c) || j.answersMembers(c) || slices.ContainsFunc(c.outsideReport().Probes, j.isAnswerOfMember)
 }
 
 // answersMembers reports whether another member gets an answer from c.
-func (j reachJudge) answersMembers(c Candidate) bool {
+func (j reachEvaluator) answersMembers(c Candidate) bool {
 	return slices.ContainsFunc(j.Members, func(prober Candidate) bool {
-		return slices.ContainsFunc(prober.outside().Probes, func(p Probe) bool { return p.Member == c.Member.ID && j.isAnswerOfMember(p) })
+		return slices.ContainsFunc(prober.outsideReport().Probes, func(p Probe) bool {
+			return p.Member == c.Member.ID && j.isAnswerOfMember(p)
+		})
 	})
 }
 
-func (j reachJudge) isAnswerOfMember(p Probe) bool {
+// isAnswerOfMember reports whether p is an answered probe of a balancer, not of the cloud's API, in the family of the
+// floating IP.
+func (j reachEvaluator) isAnswerOfMember(p Probe) bool {
 	return p.Port != 0 && p.Result != ProbeSilent && p.IP.Is4() == j.address.IP.Is4()
 }
 
 // reachesAPI reports whether c reaches the cloud's API from its own address. A member reports an answer of that probe only
 // after several in a row.
-func (j reachJudge) reachesAPI(c Candidate) bool { return j.ownAPIResult(c) == ProbeAnswered }
+func (j reachEvaluator) reachesAPI(c Candidate) bool { return j.ownAPIResult(c) == ProbeAnswered }
 
 // ownAPIResult returns the result of the connections of c from its own address to the API; "" if it has none.
-func (j reachJudge) ownAPIResult(c Candidate) ProbeResult {
-	for _, p := range c.outside().Probes {
-		if p.Kind == ProbeAPIFromPublicAddress && j.concerns(p) {
+func (j reachEvaluator) ownAPIResult(c Candidate) ProbeResult {
+	for _, p := range c.outsideReport().Probes {
+		if p.Kind == ProbeAPIFromPublicAddress && j.concernsAddress(p) {
 			return p.Result
 		}
 	}
@@ -89,14 +95,17 @@ func (j reachJudge) ownAPIResult(c Candidate) ProbeResult {
 }
 
 // floatingIPAnswers reports whether a member gets an answer from the floating IP, at any of the holder's ports.
-func (j reachJudge) floatingIPAnswers(holder Candidate) bool {
-	return slices.ContainsFunc(holder.outside().Ports, func(port uint16) bool { return j.tally(holder, ProbeFloatingIP, port).answers })
+func (j reachEvaluator) floatingIPAnswers(holder Candidate) bool {
+	return slices.ContainsFunc(holder.outsideReport().Ports, func(port uint16) bool {
+		return j.summarizeProbes(holder, ProbeFloatingIP, port).answers
+	})
 }
 
-// proofOf returns the Proof of a probe of the address that is judged, and whether the log has it.
-func (j reachJudge) proofOf(kind ProbeKind, port uint16) (p Proof, found bool) {
+// findProof returns the logged Proof for this kind of probe and port. If the log has none, it returns a new Proof without a
+// Member, and false.
+func (j reachEvaluator) findProof(kind ProbeKind, port uint16) (p Proof, found bool) {
 	p = Proof{IP: j.address.IP, Kind: kind, Port: port}
-	if i := slices.IndexFunc(j.Proofs, p.sameProbe); i >= 0 {
+	if i := slices.IndexFunc(j.Proofs, p.isSameProbe); i >= 0 {
 		return j.Proofs[i], true
 	}
 	return p, false

@@ -9,30 +9,31 @@ import (
 // RouteSettleTime is how long packets may need to follow a move that the cloud has confirmed.
 const RouteSettleTime = 10 * time.Second
 
-// Proof records that one kind of probe has been steady for a floating IP. Only then does its silence mean anything.
+// Proof records that one kind of probe has been steady for a floating IP. The silence of a probe counts only if the probe
+// has a Proof, because a firewall may always have blocked it.
 type Proof struct {
 	IP   netip.Addr `json:"ip"`
 	Kind ProbeKind  `json:"kind"`
 	Port uint16     `json:"port,omitempty"`
-	// Member is the ID of the last holder at which the probe was steady. In a Command, a Proof without it deletes the record.
+	// Member is the ID of the last holder at which the probe was steady. In a Command, an empty Member deletes the Proof.
 	Member string `json:"member,omitempty"`
 	// Lost says that the probe gets no answer from the present holder. It asks the holder to look for new clients.
 	Lost bool `json:"lost,omitempty"`
 }
 
-func (p Proof) sameProbe(other Proof) bool {
+func (p Proof) isSameProbe(other Proof) bool {
 	return p.IP == other.IP && p.Kind == other.Kind && p.Port == other.Port
 }
 
 // putProof replaces or deletes the Proof of the same probe.
 func (s *State) putProof(p Proof) {
-	s.Proofs = slices.DeleteFunc(s.Proofs, p.sameProbe)
+	s.Proofs = slices.DeleteFunc(s.Proofs, p.isSameProbe)
 	if p.Member != "" {
 		s.Proofs = append(s.Proofs, p)
 	}
 }
 
-// ProofEntries returns what the log does not say yet about proofs. v comes from JudgeReach.
+// ProofEntries returns the commands that bring the proofs in the log up to date. v must come from JudgeReach.
 func ProofEntries(v View) (entries []Command) {
 	for _, a := range v.Addresses {
 		for _, p := range a.Reach.Proofs {
@@ -46,7 +47,8 @@ func ProofEntries(v View) (entries []Command) {
 
 // LastMove is how a floating IP came to its holder.
 type LastMove struct {
-	// Code is the cause, and From the name of the former holder. The repair of a drift changes neither.
+	// Code is the cause of the move, and From the name of the former holder. A move that only repairs a drift changes
+	// neither.
 	Code Code
 	From string
 	// At is when the cloud last confirmed a move, by this machine's clock; zero if the history has none.
@@ -78,5 +80,5 @@ func (m LastMove) Settled(now time.Time) bool {
 	return m.At.IsZero() || now.Sub(m.At) >= RouteSettleTime
 }
 
-// isForReach reports whether c is the cause of a move of an address that clients did not reach.
-func (c Code) isForReach() bool { return c == ReasonCutOff || c == ReasonAddressSilent }
+// isReachabilityFault reports whether c says that an address moves because clients do not reach it.
+func (c Code) isReachabilityFault() bool { return c == ReasonCutOff || c == ReasonAddressSilent }

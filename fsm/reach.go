@@ -12,17 +12,17 @@ import (
 type Reach struct {
 	// CutOff says why clients do not reach the holder; it is empty if they do, as far as is known.
 	CutOff string
-	// MoveMayHelp says that the address is cut off, and that another balancer is worth a try. TrialFailed says that it is
-	// cut off although it was just moved for that reason.
+	// MoveMayHelp says that the address is cut off, and that a move to another balancer may help. TrialFailed says that the
+	// address is still cut off although it was just moved for that reason.
 	MoveMayHelp, TrialFailed bool
 	// Suspected says which probes of the holder are lost, if the holder cannot see whether clients still arrive.
 	Suspected string
-	// Standings has the eligible balancers that watch the way of clients, by ID.
+	// Standings holds a Standing, by member ID, for each eligible balancer that watches the network path of clients.
 	Standings map[string]Standing
 	// Proofs are what the log should say about this address. A Proof without a Member is to be deleted.
 	Proofs []Proof
-	// Enforced is false while an eligible balancer does not watch. Then the status shows the Reach, and nothing moves or
-	// ranks by it: a leader of an older build would move the address back.
+	// Enforced says that all eligible balancers watch the network path of clients. Otherwise the Reach is only shown in the
+	// status, and neither moves nor ranks anything, because a leader of an older build would move the address back.
 	Enforced bool
 }
 
@@ -30,13 +30,13 @@ type Reach struct {
 // cut off until its new holder has been judged, so that no alert ends in the middle of the move.
 const CutOffAndMoving = "it is moving to another balancer for that reason"
 
-// Standing is how one balancer looks to the clients of one floating IP.
+// Standing says whether the clients of one floating IP would reach one balancer.
 type Standing struct {
-	// Unreachable says why clients would not reach the balancer; it is empty if nothing speaks against that.
+	// Unreachable says why clients would not reach the balancer. It is empty if no fault is known.
 	Unreachable string
-	// ByKernel says that the balancer's own kernel has found that fault, and not the probes.
+	// ByKernel says that the cause in Unreachable comes from the balancer's own kernel, and not from the probes.
 	ByKernel bool
-	// Lossy says where the balancer loses probes that another balancer does not lose.
+	// Lossy is the address and port at which probes of this balancer get lost, while probes of another balancer do not.
 	Lossy string
 	// Answers says that probes of the balancer get good answers.
 	Answers bool
@@ -47,29 +47,31 @@ type Standing struct {
 	MayNotPreempt bool
 }
 
-// JudgeReach returns v with the Reach of each address. It is pure. Place, Choose and the status use the result.
+// JudgeReach returns v with the Reach of each address. It is pure. Place, ChooseTarget and the status use the result.
 func JudgeReach(v View, now time.Time) View {
-	enforced := !slices.ContainsFunc(v.Members, func(c Candidate) bool { return eligible(c) && !c.watchesOutside() })
+	enforced := !slices.ContainsFunc(v.Members, func(c Candidate) bool { return isEligible(c) && !c.watchesOutside() })
 	v.Addresses = slices.Clone(v.Addresses)
 	for i, a := range v.Addresses {
-		j := reachJudge{View: v, address: a, trial: a.LastMove, now: now}
-		if first := v.Addresses[0].LastMove; !v.Spread && first.Code.isForReach() { // The others only follow the first.
-			j.trial = first
+		j := reachEvaluator{View: v, address: a, lastMove: a.LastMove, now: now}
+		first := v.Addresses[0].LastMove
+		if !v.Spread && first.Code.isReachabilityFault() { // The other addresses only follow the first address.
+			j.lastMove = first
 		}
 		r := Reach{Standings: map[string]Standing{}, Enforced: enforced}
 		for _, c := range v.Members {
-			if eligible(c) && c.watchesOutside() {
-				r.Standings[c.Member.ID] = j.standingOf(c)
+			if isEligible(c) && c.watchesOutside() {
+				r.Standings[c.Member.ID] = j.evaluateStanding(c)
 			}
 		}
-		// If the address is not at a holder that works, other rules are responsible. But an address that is away because of
-		// an open order must not lose the reason for that order.
-		if holder, _ := v.member(a.Holder); eligible(holder) && !a.Moving && (!a.Away || a.Ordered != "") {
-			j.judgeHolder(&r, holder)
+		// Only an address that rests at an eligible holder is evaluated; other rules deal with all other cases. An address
+		// that is away because of an open order is evaluated too, or the reason for the order would disappear.
+		holder, _ := v.findMember(a.Holder)
+		if isEligible(holder) && !a.Moving && (!a.Away || a.Ordered != "") {
+			j.evaluateHolder(&r, holder)
 		} else {
-			r.Proofs = j.proofsNotLost()
+			r.Proofs = j.proofsWithLostCleared()
 		}
-		if a.Moving && a.LastMove.Next.isForReach() {
+		if a.Moving && a.LastMove.Next.isReachabilityFault() {
 			r.CutOff = CutOffAndMoving
 		}
 		v.Addresses[i].Reach = r
@@ -77,87 +79,91 @@ func JudgeReach(v View, now time.Time) View {
 	return v
 }
 
-// reachJudge finds the Reach of one address.
-type reachJudge struct {
+// reachEvaluator finds the Reach of one address.
+type reachEvaluator struct {
 	View
-	address Address
-	trial   LastMove // of the address, or of the one that it follows
-	now     time.Time
+	address  Address
+	lastMove LastMove // the last move of the address, or of the first address if this address follows it
+	now      time.Time
 }
 
-// standingOf returns how the balancer c looks to the clients.
-func (j reachJudge) standingOf(c Candidate) Standing {
-	fault := c.outside().kernelFault(j.address.IP)
-	s := Standing{Unreachable: j.ownKernelFault(c), Doubtful: fault.Cause != ""}
-	s.ByKernel, s.MayNotPreempt = s.Unreachable != "", s.Doubtful && j.someKernelLacksNothing()
-	for _, port := range c.outside().Ports {
-		j.addPort(&s, c, port)
+// evaluateStanding returns whether the clients of the address would reach the balancer c.
+func (j reachEvaluator) evaluateStanding(c Candidate) Standing {
+	fault := c.outsideReport().findKernelFault(j.address.IP)
+	s := Standing{Unreachable: j.lastingKernelFault(c), Doubtful: fault.Cause != ""}
+	s.ByKernel = s.Unreachable != ""
+	s.MayNotPreempt = s.Doubtful && j.hasBalancerWithoutKernelFault()
+	for _, port := range c.outsideReport().Ports {
+		j.addPortResults(&s, c, port)
 	}
-	// The probes that made the address leave c cannot be made of a standby, so nothing shows that c has recovered.
-	if j.trial.Code == ReasonAddressSilent && j.trial.From == c.label() {
+	// The address left c because probes of the floating IP were lost. Only a holder can be probed that way, so nothing can
+	// show that c has recovered.
+	if j.lastMove.Code == ReasonAddressSilent && j.lastMove.From == c.displayName() {
 		s.MayNotPreempt = true
 	}
 	return s
 }
 
-// addPort adds to s what the probes of one port of c show.
-func (j reachJudge) addPort(s *Standing, c Candidate, port uint16) {
-	if j.tally(c, ProbeFloatingIP, port).good { // That is the way of clients, so it outweighs the machine's own address.
+// addPortResults adds to s what the probes of one port of c show.
+func (j reachEvaluator) addPortResults(s *Standing, c Candidate, port uint16) {
+	// Clients use the floating IP, so its answer counts more than any result for the machine's own address.
+	if j.summarizeProbes(c, ProbeFloatingIP, port).good {
 		s.Answers = true
 		return
 	}
-	at := netip.AddrPortFrom(c.outside().PublicAddress(j.address.IP), port)
+	at := netip.AddrPortFrom(c.outsideReport().PublicAddress(j.address.IP), port)
 	if !at.IsValid() {
 		return
 	}
-	t := j.tally(c, ProbePublicAddress, port)
+	t := j.summarizeProbes(c, ProbePublicAddress, port)
 	if t.good {
 		s.Answers = true
 		return
 	}
-	isSteady := func(other Candidate) bool { return j.tally(other, ProbePublicAddress, port).steady }
+	isSteady := func(other Candidate) bool { return j.summarizeProbes(other, ProbePublicAddress, port).steady }
 	if t.bad && slices.ContainsFunc(j.Members, isSteady) {
 		s.Lossy = cmp.Or(s.Lossy, at.String())
 	}
-	if _, proven := j.proofOf(ProbePublicAddress, port); proven {
+	if _, proven := j.findProof(ProbePublicAddress, port); proven {
 		s.MayNotPreempt = true
 		s.Doubtful = s.Doubtful || t.bad || !t.reported || j.ownAPIResult(c) == ProbeSilent
-		if t.lost() && !j.tally(c, ProbeFloatingIP, port).answers {
+		if t.isLost() && !j.summarizeProbes(c, ProbeFloatingIP, port).answers {
 			s.Unreachable = cmp.Or(s.Unreachable, "no member gets an answer from "+at.String())
 		}
 	}
-	if t.reported && j.trial.Code == ReasonCutOff && j.trial.From == c.label() {
+	if t.reported && j.lastMove.Code == ReasonCutOff && j.lastMove.From == c.displayName() {
 		s.MayNotPreempt = true
 	}
 }
 
-// ownKernelFault returns what the kernel of c has lacked for some time, if another balancer lacks nothing. A fault that all
-// balancers share may be how their network is meant to be.
-func (j reachJudge) ownKernelFault(c Candidate) string {
-	if fault := c.outside().kernelFault(j.address.IP); fault.Lasting && j.someKernelLacksNothing() {
+// lastingKernelFault returns what the kernel of c has lacked for some time, or "" if it lacks nothing. It also returns "" if
+// every balancer has a kernel fault, because their network may be meant to be that way.
+func (j reachEvaluator) lastingKernelFault(c Candidate) string {
+	if fault := c.outsideReport().findKernelFault(j.address.IP); fault.Lasting && j.hasBalancerWithoutKernelFault() {
 		return fault.Cause
 	}
 	return ""
 }
 
-func (j reachJudge) someKernelLacksNothing() bool {
+func (j reachEvaluator) hasBalancerWithoutKernelFault() bool {
 	return slices.ContainsFunc(j.Members, func(c Candidate) bool {
-		return c.Member.Role == RoleBalancer && c.watchesOutside() && c.outside().kernelFault(j.address.IP).Cause == ""
+		return c.Member.Role == RoleBalancer && c.watchesOutside() && c.outsideReport().findKernelFault(j.address.IP).Cause == ""
 	})
 }
 
-// standing returns the Standing of the member id, as far as it may move or rank anything.
-func (r Reach) standing(id string) Standing {
+// enforcedStanding returns the Standing of the member id. The result is empty unless the Reach is Enforced.
+func (r Reach) enforcedStanding(id string) Standing {
 	if !r.Enforced {
 		return Standing{}
 	}
 	return r.Standings[id]
 }
 
-// CutOff reports whether the public side of the member id is broken. Its way to the cloud's API is then likely to be broken
-// too.
+// CutOff reports whether the public network of the member id is broken. The member then probably cannot reach the cloud's
+// API either.
 func (v View) CutOff(id string) bool {
 	return slices.ContainsFunc(v.Addresses, func(a Address) bool {
-		return a.Reach.standing(id).Unreachable != "" || a.Holder == id && !a.Moving && a.Reach.Enforced && a.Reach.CutOff != ""
+		cutOffAsHolder := a.Holder == id && !a.Moving && a.Reach.Enforced && a.Reach.CutOff != ""
+		return cutOffAsHolder || a.Reach.enforcedStanding(id).Unreachable != ""
 	})
 }

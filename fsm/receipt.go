@@ -6,55 +6,58 @@ import "time"
 // entry is older than this process or came with a snapshot.
 //
 // The times in the log come from the wall clocks of other machines, and are for people. To know how long ago something
-// happened, count from its Arrival.
+// happened, count from ReceivedAt.
 type Receipt struct {
 	ReceivedAt time.Time `json:"-"`
 }
 
-// age returns how long ago something happened. at is its time in the log, which counts only if the Arrival is zero. If
-// at is in the future, a clock is or was wrong. The age is then the distance to at, so that no member waits for it.
-func (a Receipt) age(at, now time.Time) time.Duration {
-	if a.ReceivedAt.IsZero() {
-		return now.Sub(at).Abs()
+// age returns how long ago the entry was received. If that is not known, it uses loggedAt, the time in the entry. A loggedAt
+// in the future means that a clock is or was wrong. The age is then the distance to loggedAt, so that no member waits until
+// that time.
+func (r Receipt) age(loggedAt, now time.Time) time.Duration {
+	if r.ReceivedAt.IsZero() {
+		return now.Sub(loggedAt).Abs()
 	}
-	return now.Sub(a.ReceivedAt)
+	return now.Sub(r.ReceivedAt)
 }
 
-// arrive sets the Arrival of what c stores.
-func (c Command) arrive(at time.Time) {
-	a := Receipt{at}
+// setReceivedAt records the time at in the Receipt of the value that c carries, if that value has a Receipt.
+func (c Command) setReceivedAt(at time.Time) {
+	receipt := Receipt{ReceivedAt: at}
 	switch {
 	case c.Drain != nil:
-		c.Drain.Receipt = a
+		c.Drain.Receipt = receipt
 	case c.Refusal != nil:
-		c.Refusal.Receipt = a
+		c.Refusal.Receipt = receipt
 	case c.Demand != nil:
-		c.Demand.Receipt = a
+		c.Demand.Receipt = receipt
 	case c.FailedTrial != nil:
-		c.FailedTrial.Receipt = a
+		c.FailedTrial.Receipt = receipt
 	case c.Excuse != nil:
-		c.Excuse.Receipt = a
+		c.Excuse.Receipt = receipt
 	case c.Transition != nil:
-		c.Transition.Receipt = a
+		c.Transition.Receipt = receipt
 	case c.Handover != nil:
-		c.Handover.Receipt = a
+		c.Handover.Receipt = receipt
 	case c.Ticket != nil && c.Ticket.Order != nil:
-		c.Ticket.Order.Receipt = a
+		c.Ticket.Order.Receipt = receipt
 	case c.Release != nil && c.Release.Order != nil:
-		c.Release.Order.Receipt = a
+		c.Release.Order.Receipt = receipt
 	}
 }
 
 // Age returns how long ago the move was confirmed.
 func (t Transition) Age(now time.Time) time.Duration { return t.age(t.At, now) }
 
-// Is reports whether other is the same move, perhaps with another Arrival.
+// Is reports whether other is the same move, even if it was received at another time.
 func (t Transition) Is(other Transition) bool {
 	return t.IP == other.IP && t.To == other.To && t.Term == other.Term && t.At.Equal(other.At)
 }
 
-// left returns how long the drain lasts from now on, for one with an end.
-func (d Drain) left(now time.Time) time.Duration { return d.Until.Sub(d.Since) - d.age(d.Since, now) }
+// remainingTime returns how long the drain lasts from now on. The result is meaningless for a drain without an Until.
+func (d Drain) remainingTime(now time.Time) time.Duration {
+	return d.Until.Sub(d.Since) - d.age(d.Since, now)
+}
 
 // RefusedFor is how long a Refusal counts.
 const RefusedFor = time.Hour
@@ -62,10 +65,12 @@ const RefusedFor = time.Hour
 // Counts reports whether the member still ranks last for the address.
 func (r Refusal) Counts(now time.Time) bool { return r.age(r.Until.Add(-RefusedFor), now) < RefusedFor }
 
-// ByOurClock returns o with At and Accepted by this machine's clock, if the Arrival is known.
+// ByOurClock returns o with At and Accepted converted to this machine's clock. It returns o unchanged if it is not known
+// when the order was received.
 func (o Order) ByOurClock() Order {
 	switch {
 	case o.ReceivedAt.IsZero() || o.At.IsZero():
+		return o
 	case o.Accepted.IsZero():
 		o.At = o.ReceivedAt
 	default:

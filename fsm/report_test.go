@@ -35,8 +35,8 @@ func TestReportsOfOlderBuilds(t *testing.T) {
 			}
 			c := healthy("lb1", 150)
 			c.Report = &r
-			if gives := state == Stopping || state == Leaving; eligible(c) == gives || (len(Leaders([]Candidate{c}, "")) == 0) != gives {
-				t.Errorf("%s: with %s lb1 may have an address: %v", from, stored, eligible(c))
+			if gives := state == Stopping || state == Leaving; isEligible(c) == gives || (len(Leaders([]Candidate{c}, "")) == 0) != gives {
+				t.Errorf("%s: with %s lb1 may have an address: %v", from, stored, isEligible(c))
 			}
 		}
 	}

@@ -9,15 +9,16 @@ import (
 // the body of POST /KIND.
 type Request struct {
 	Kind RequestKind `json:"-"`
-	// Member is the name or the ID of the member that the request is about; empty: the one that receives it.
+	// Member is the name or the ID of the member that the request is about. If it is empty, the request is about the member
+	// that receives it.
 	Member string `json:"member,omitempty"`
-	// Target is the member that a transfer moves the address to; empty: the best other one. IP is the only address to
-	// move; the zero one means all.
-	Target string     `json:"target,omitempty"`
-	IP     netip.Addr `json:"ip,omitzero"`
-	// For is how long a drain lasts; 0: until undrain.
+	// Target is the member to which a transfer moves the address. If it is empty, the best other member gets the address.
+	Target string `json:"target,omitempty"`
+	// IP is the only address to move. The zero Addr means all addresses.
+	IP netip.Addr `json:"ip,omitzero"`
+	// For is how long a drain lasts. With 0, it lasts until an operator undrains the member.
 	For time.Duration `json:"for,omitempty"`
-	// Force drains a member even if no other is eligible, or removes one that answers.
+	// Force drains a member even if no other member is eligible, or removes a member that still answers.
 	Force bool `json:"force,omitempty"`
 	// Leaving is set by a member that removes itself, by its ID, after it has moved its addresses.
 	Leaving bool `json:"leaving,omitempty"`
@@ -38,12 +39,12 @@ const (
 	RequestRemove   RequestKind = "remove"
 )
 
-// RequestLimits has how long the leader may work on a request of each kind.
+// RequestLimits says how long the leader may work on a request of each kind.
 var RequestLimits = map[RequestKind]time.Duration{
 	RequestTransfer: 15 * time.Second,
 	RequestDrain:    5 * time.Second,
 	RequestUndrain:  5 * time.Second,
 	RequestPause:    5 * time.Second,
 	RequestResume:   5 * time.Second,
-	RequestRemove:   50 * time.Second, // the cloud may have to move the address first
+	RequestRemove:   50 * time.Second, // The cloud may have to move the address first.
 }

@@ -57,13 +57,13 @@ func reportService(check *Check, state string, options map[string]string) *Servi
 
 // withDemand returns c with the backends of the demand that its report does not name: they work.
 func withDemand(c Candidate, d Demand) Candidate {
-	if c.service() == nil {
+	if c.reportedService() == nil {
 		return c
 	}
-	r, s := *c.Report, *c.service()
+	r, s := *c.Report, *c.reportedService()
 	s.Backends = slices.Clone(s.Backends)
 	for _, u := range d.Backends {
-		if _, listed := s.backend(u.Name); !listed {
+		if _, listed := s.findBackend(u.Name); !listed {
 			s.Backends = append(s.Backends, Backend{Name: u.Name, State: BackendWorks})
 		}
 	}
@@ -119,7 +119,7 @@ func describeVerdict(v Verdict) string {
 		parts = []string{"red"}
 	}
 	if len(v.Failing) > 0 {
-		parts = append(parts, "failing: "+strings.Join(namesOf(v.Failing), ", "))
+		parts = append(parts, "failing: "+strings.Join(backendNames(v.Failing), ", "))
 	}
 	if len(v.OnBackup) > 0 {
 		parts = append(parts, "on backup servers: "+strings.Join(v.OnBackup, ", "))

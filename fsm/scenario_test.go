@@ -31,7 +31,7 @@ func TestScenarios(t *testing.T) {
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) { runScenario(t, file, shown) })
 	}
-	for code := range sentences {
+	for code := range reasonTemplates {
 		if !shown[code] && !t.Failed() && !partial() {
 			t.Errorf("no scenario shows the reason %q", code)
 		}
@@ -174,7 +174,7 @@ func (s *scenario) runCommand(words []string) (answer string, err error) {
 	}
 	for _, c := range s.members {
 		// As a leader does, note when a member became eligible or ineligible.
-		if ok := eligible(*c); c.Since.IsZero() || ok != s.wasEligible[c.Member.ID] {
+		if ok := isEligible(*c); c.Since.IsZero() || ok != s.wasEligible[c.Member.ID] {
 			c.Since = s.time(0)
 			s.wasEligible[c.Member.ID] = ok
 		}
@@ -348,7 +348,7 @@ func TestEveryCodeHasItsSentence(t *testing.T) {
 		}
 		return true
 	})
-	got, want := slices.Sorted(maps.Keys(sentences)), slices.Sorted(maps.Keys(declared))
+	got, want := slices.Sorted(maps.Keys(reasonTemplates)), slices.Sorted(maps.Keys(declared))
 	if len(want) == 0 || !slices.Equal(got, want) {
 		t.Errorf("sentences for %v\ndeclared are %v", got, want)
 	}

@@ -15,7 +15,7 @@ const (
 // State is everything the members replicate. Values returned by FSM.State are deep
 // copies and belong to the caller, except for Transitions, which nobody may change.
 type State struct {
-	// ClusterID is set when the cluster is created; a node with another one belongs to another cluster.
+	// ClusterID is set when the cluster is created. A node with a different ClusterID belongs to another cluster.
 	ClusterID string                 `json:"cluster_id"`
 	Members   map[string]Member      `json:"members"`
 	Reports   map[string]Report      `json:"reports"`
@@ -23,11 +23,12 @@ type State struct {
 	Ticket    Ticket                 `json:"ticket"`
 	// Orders are the moves that are decided but not confirmed yet.
 	Orders map[netip.Addr]Order `json:"orders,omitempty"`
-	// Pinned is the member to which an operator has pinned all addresses, Pins the members of single
-	// addresses that are spread. No member preempts a pinned one that is healthy.
+	// Pinned is the member to which an operator has pinned all addresses. Pins holds the pins of single addresses, if the
+	// addresses are spread. No member preempts a pinned member that is healthy.
 	Pinned string                `json:"preferred,omitempty"`
 	Pins   map[netip.Addr]string `json:"pins,omitempty"`
-	// Refusals are the members that get an address only if no other member can have it.
+	// Refusals lists the addresses that the cloud has refused for a member. That member gets the address only if no other
+	// member can have it.
 	Refusals []Refusal `json:"refusals,omitempty"`
 	// Drains are the current drains, by the member's ID.
 	Drains map[string]Drain `json:"drains,omitempty"`
@@ -35,7 +36,7 @@ type State struct {
 	Absences map[string]time.Duration `json:"absences,omitempty"`
 	// Absentees are the IDs of the last members that were removed because they were absent, and not by an operator.
 	Absentees []string `json:"absentees,omitempty"`
-	// Demand is which backends clients use.
+	// Demand lists the backends that clients use.
 	Demand Demand `json:"demand,omitzero"`
 	// FailedTrial is the last failure that has followed an address to its new holder.
 	FailedTrial FailedTrial `json:"failed_trial,omitzero"`
@@ -50,7 +51,7 @@ type State struct {
 	Transitions []Transition `json:"transitions"`
 }
 
-// MemberWith returns the member whose machine is instance at the provider; the zero one if there is none.
+// MemberWith returns the member whose machine has the name instance at the provider, or the zero Member if there is none.
 func (s State) MemberWith(instance string) Member {
 	for _, m := range s.Members {
 		if m.Instance == instance && instance != "" {
@@ -72,15 +73,18 @@ type Drain struct {
 	Receipt
 }
 
-// ExpiredDrains returns the commands that end the expired drains, and when the next one expires; zero if none does.
+// ExpiredDrains returns the commands that end the expired drains, and the time at which the next drain expires. That time is
+// zero if no drain will expire.
 func (s State) ExpiredDrains(now time.Time) (ends []Command, next time.Time) {
 	for id, d := range s.Drains {
-		switch left := d.left(now); {
-		case d.Until.IsZero():
-		case left <= 0:
+		if d.Until.IsZero() {
+			continue
+		}
+		remaining := d.remainingTime(now)
+		if remaining <= 0 {
 			ends = append(ends, Command{Undrain: &Undrain{Member: id, Until: d.Until}})
-		default:
-			next = Earliest(next, now.Add(left))
+		} else {
+			next = Earliest(next, now.Add(remaining))
 		}
 	}
 	return ends, next
@@ -126,7 +130,7 @@ type Order struct {
 	Code   Code   `json:"code"`
 	// Silent becomes Holding.Silent after the move.
 	Silent bool `json:"silent,omitempty"`
-	// Other marks an address that follows the first one: its moves do not end an operator's pin.
+	// Other marks an address that follows the first address. Its moves do not end an operator's pin.
 	Other bool `json:"other,omitempty"`
 	// Term and At are the term and the time, by the leader's clock, of the decision.
 	Term uint64    `json:"term"`
@@ -144,7 +148,7 @@ type Order struct {
 	Receipt
 }
 
-// Ticket is the right to write to the cloud; State keeps the newest one. A ticket is void, and not
+// Ticket is the right to write to the cloud; State keeps the newest ticket. A ticket is void, and not
 // stored, if Epoch is not the term of its own log entry: it was queued across a change of leader.
 type Ticket struct {
 	// Epoch is the raft term in which the ticket was taken.
@@ -165,19 +169,19 @@ type Ticket struct {
 }
 
 // Handover announces a move before its ticket: an operator's transfer, or a move that the target must
-// carry out itself after it has become leader. Older builds write one at each change of leader.
+// carry out itself after it has become leader. Older builds log a Handover at each change of leader.
 type Handover struct {
 	From string `json:"from"`
-	To   string `json:"to"` // the same as From: the announced move is withdrawn
-	// IP is the only address that moves; the zero one means all.
+	To   string `json:"to"` // If To equals From, the announced move is withdrawn.
+	// IP is the only address that moves. The zero Addr means all addresses.
 	IP netip.Addr `json:"ip,omitzero"`
 	// Reason and Code are as in Order; older builds leave Code empty.
 	Reason string `json:"reason"`
 	Code   Code   `json:"code,omitempty"`
-	// Requested marks an operator's transfer that pins: To becomes State.Pinned or, for IP, its pin in State.Pins. A
-	// transfer without it ends the pin.
+	// Requested marks an operator's transfer that pins the address. To then becomes State.Pinned or, if IP is set, the pin
+	// of that address in State.Pins. A transfer that is not Requested ends the pin.
 	Requested bool `json:"requested,omitempty"`
-	// PreviousPin is State.Pinned from before a transfer that is withdrawn.
+	// PreviousPin is the value that State.Pinned had before a transfer. The withdrawal of the transfer restores it.
 	PreviousPin string    `json:"chosen,omitempty"`
 	Term        uint64    `json:"term"`
 	At          time.Time `json:"at,omitzero"`

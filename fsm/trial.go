@@ -8,9 +8,10 @@ import (
 )
 
 const (
-	// trialTime is how long a move is on trial: if its Failure appears at the new holder by then, it follows the address.
+	// trialTime is how long a move is on trial. If the Failure that caused the move appears at the new holder within this
+	// time, the Failure has followed the address.
 	trialTime = time.Minute
-	// failedTrialTime is how long such a failure moves nothing.
+	// failedTrialTime is how long a Failure that has followed the address causes no further move.
 	failedTrialTime = 10 * time.Minute
 )
 
@@ -18,18 +19,19 @@ const (
 type Failure struct {
 	// Backends are the names of backends and ports, with commas between them.
 	Backends string `json:"backends,omitempty"`
-	// Lowered is as in Service, and Observed as in Backend.
+	// Lowered says that the balancer has lowered its own priority, as in Service. Observed says that HAProxy has taken out a
+	// server of one of the Backends because of the clients' requests, as in Backend.
 	Lowered  bool `json:"lowered,omitempty"`
 	Observed bool `json:"observed,omitempty"`
 }
 
-// failureOf returns the Failure of these backends.
-func failureOf(backends []Backend, lowered bool) Failure {
+// newFailure returns the Failure of these backends.
+func newFailure(backends []Backend, lowered bool) Failure {
 	observed := slices.ContainsFunc(backends, func(b Backend) bool { return b.Observed })
-	return Failure{Backends: strings.Join(namesOf(backends), ","), Lowered: lowered, Observed: observed}
+	return Failure{Backends: strings.Join(backendNames(backends), ","), Lowered: lowered, Observed: observed}
 }
 
-func namesOf(backends []Backend) []string {
+func backendNames(backends []Backend) []string {
 	var names []string
 	for _, b := range backends {
 		names = append(names, b.Name)
@@ -42,10 +44,10 @@ func (f Failure) Names() []string {
 	return strings.FieldsFunc(f.Backends, func(r rune) bool { return r == ',' })
 }
 
-func (f Failure) has(name string) bool { return slices.Contains(f.Names(), name) }
+func (f Failure) hasBackend(name string) bool { return slices.Contains(f.Names(), name) }
 
-// with returns a Failure that includes both.
-func (f Failure) with(other Failure) Failure {
+// mergedWith returns a Failure that includes both f and other.
+func (f Failure) mergedWith(other Failure) Failure {
 	names := slices.Concat(f.Names(), other.Names())
 	slices.Sort(names)
 	return Failure{
@@ -55,15 +57,18 @@ func (f Failure) with(other Failure) Failure {
 	}
 }
 
-// includes reports whether other adds nothing to f.
-func (f Failure) includes(other Failure) bool {
-	return (f.Lowered || !other.Lowered) && !slices.ContainsFunc(other.Names(), func(name string) bool { return !f.has(name) })
+// includesFailure reports whether f has all backends of other, and is Lowered if other is.
+func (f Failure) includesFailure(other Failure) bool {
+	if other.Lowered && !f.Lowered {
+		return false
+	}
+	return !slices.ContainsFunc(other.Names(), func(name string) bool { return !f.hasBackend(name) })
 }
 
 // appearsAt reports whether a balancer with the Service s has this failure.
 func (f Failure) appearsAt(s *Service) bool {
 	return f.Lowered && s.Lowered || slices.ContainsFunc(f.Names(), func(name string) bool {
-		b, _ := s.backend(name)
+		b, _ := s.findBackend(name)
 		return b.State == BackendBroken || b.Failing || b.State == BackendAbsent && s.Stopped
 	})
 }
@@ -72,10 +77,10 @@ func (f Failure) appearsAt(s *Service) bool {
 func (f Failure) remainingAt(r *Report) Failure {
 	s := r.Service
 	names := slices.DeleteFunc(f.Names(), func(name string) bool {
-		b, listed := s.backend(name)
-		return b.State == BackendWorks || !listed && !s.Overdue // a balancer need not list a backend that works
+		b, listed := s.findBackend(name)
+		return b.State == BackendWorks || !listed && !s.Overdue // A balancer need not list a backend that works.
 	})
-	return Failure{Backends: strings.Join(names, ","), Lowered: f.Lowered && (s.Lowered || r.noServer())}
+	return Failure{Backends: strings.Join(names, ","), Lowered: f.Lowered && (s.Lowered || r.hasNoServer())}
 }
 
 // FailedTrial records that a Failure has followed the address to its new holder, so that it is not the holder's fault.
@@ -85,7 +90,7 @@ type FailedTrial struct {
 	Receipt
 }
 
-// Current returns the Failure for as long as it moves nothing, and then the zero one.
+// Current returns the Failure during the failedTrialTime in which it causes no move. After that it returns an empty Failure.
 func (t FailedTrial) Current(now time.Time) Failure {
 	if t.age(t.At, now) >= failedTrialTime {
 		return Failure{}
@@ -93,7 +98,8 @@ func (t FailedTrial) Current(now time.Time) Failure {
 	return t.Failure
 }
 
-// Trial returns the Failure that has moved ip to its holder, for as long as that move is on trial; else the zero one.
+// Trial returns the Failure that has moved ip to its holder, while that move is on trial. Otherwise it returns an empty
+// Failure.
 func (s State) Trial(ip netip.Addr, now time.Time) Failure {
 	for _, t := range slices.Backward(s.Transitions) {
 		if t.IP != ip || t.Code == MoveDrift {

@@ -5,37 +5,38 @@ import (
 	"slices"
 )
 
-// canCompare reports whether every balancer reports its backends. An older build does not, nor does a balancer that is no
-// HAProxy. Then only priorities count, so that leaders of all builds agree. A daemon that is starting has reported nothing yet.
-func canCompare(members []Candidate) bool {
+// canCompareBackends reports whether every voting balancer reports its backends. An older build does not report them, nor
+// does a balancer other than HAProxy. In that case only priorities count, so that leaders of all builds agree. A daemon that
+// is still starting is ignored, because it has reported nothing yet.
+func canCompareBackends(members []Candidate) bool {
 	return !slices.ContainsFunc(members, func(c Candidate) bool {
 		reported := c.Report != nil && c.Report.Health != HealthUnknown
-		return c.Member.Role == RoleBalancer && c.Voter && reported && c.service() == nil
+		return c.Member.Role == RoleBalancer && c.Voter && reported && c.reportedService() == nil
 	})
 }
 
-// service returns what c has reported about its HAProxy; nil if nothing.
-func (c Candidate) service() *Service {
+// reportedService returns what c has reported about its HAProxy, or nil if it has reported nothing.
+func (c Candidate) reportedService() *Service {
 	if c.Report == nil {
 		return nil
 	}
 	return c.Report.Service
 }
 
-// inDemand returns what clients use, as it is at a holder with the Service s: its ports, and the backends of the Demand. Each
-// has a size of at least 1. HAProxy does not count by port, so a port is as large as all backends together.
-func (p *placer) inDemand(s *Service) []Backend {
+// backendsInDemand returns the ports and backends that clients use, in the state that they have at a holder with the Service
+// s. Each has a size of at least 1. HAProxy does not count by port, so a port is as large as all backends together.
+func (p *placer) backendsInDemand(s *Service) []Backend {
 	var used []Backend
 	total := 1
 	for _, u := range p.Demand.Backends {
-		b, _ := s.backend(u.Name)
+		b, _ := s.findBackend(u.Name)
 		b.Size = max(b.Size, u.Size, 1)
 		total += b.Size
 		used = append(used, b)
 	}
 	for _, listed := range s.Backends {
 		if listed.Port {
-			b, _ := s.backend(listed.Name)
+			b, _ := s.findBackend(listed.Name)
 			b.Size = total
 			used = append(used, b)
 		}
@@ -43,71 +44,72 @@ func (p *placer) inDemand(s *Service) []Backend {
 	return used
 }
 
-// lost reports whether the clients of a holder with the Service s miss b. An absent backend was renamed or retired, unless all
-// answers have stopped.
-func (s *Service) lost(b Backend) bool {
+// isMissedByClients reports whether the clients of a holder with the Service s miss b. An absent backend counts as renamed
+// or retired, and so as not missed, unless HAProxy finds no backend for any request.
+func (s *Service) isMissedByClients(b Backend) bool {
 	return b.State == BackendBroken && b.Missed || b.State == BackendAbsent && s.Stopped
 }
 
-// wants reports whether a holder with the Service s is meant to serve b: it has neither shut nor retired b.
-func (s *Service) wants(b Backend) bool {
+// shouldServe reports whether a holder with the Service s is meant to serve b: it has neither shut nor retired b.
+func (s *Service) shouldServe(b Backend) bool {
 	return b.State != BackendShut && (b.State != BackendAbsent || s.Stopped)
 }
 
-// serves reports whether a standby with the Service s would certainly serve the clients of b.
-func (s *Service) serves(b Backend) bool {
+// canServe reports whether a standby with the Service s would certainly serve the clients of b.
+func (s *Service) canServe(b Backend) bool {
 	return b.State == BackendWorks && !b.Failing && !s.Dead && !s.Stopped
 }
 
-// answersFromBackup reports whether backup servers stand in for the regular ones, without errors as far as is known.
+// answersFromBackup reports whether backup servers answer in place of the regular servers, without errors as far as is known.
 func (b Backend) answersFromBackup() bool { return b.State == BackendBroken && b.Backup && !b.Failing }
 
-// comparison is what a move from the holder to one standby would change for the clients. What is unknown counts as served on
-// the holder, and as lacking on the standby.
-type comparison struct {
-	lost     []Backend // on the holder
-	restored []Backend // lost, and the standby serves them
-	lacking  []Backend // the holder serves them, and the standby does not
-	observed []Backend // the clients' requests have recently taken out a server of theirs on the holder
+// serviceComparison says what a move from the holder to one standby would change for the clients. A backend in an unknown
+// state counts as served on the holder, and as lacking on the standby.
+type serviceComparison struct {
+	lost     []Backend // clients miss these backends on the holder
+	restored []Backend // the lost backends that the standby serves
+	lacking  []Backend // the holder serves these backends, and the standby does not
+	observed []Backend // failed requests have recently made HAProxy on the holder take out a server of these backends
 	serving  bool      // the holder serves a backend
 	revives  bool      // the holder's HAProxy is dead, and the standby's is not
 }
 
 // compareService compares the standby c with the holder. The result is empty if the balancers cannot be compared.
-func (p *placer) compareService(holder, c Candidate) comparison {
-	here, there := holder.service(), c.service()
-	if !p.comparable || here == nil || there == nil {
-		return comparison{}
+func (p *placer) compareService(holder, c Candidate) serviceComparison {
+	here, there := holder.reportedService(), c.reportedService()
+	if !p.backendsComparable || here == nil || there == nil {
+		return serviceComparison{}
 	}
 	if here.Dead {
-		return comparison{revives: !there.Dead}
+		return serviceComparison{revives: !there.Dead}
 	}
-	var result comparison
-	for _, b := range p.inDemand(here) {
-		other, listed := there.backend(b.Name)
+	var result serviceComparison
+	for _, b := range p.backendsInDemand(here) {
+		other, listed := there.findBackend(b.Name)
 		served := b.State == BackendWorks || b.State == BackendUnknown || b.answersFromBackup()
 		result.serving = result.serving || served && !b.Port
-		if here.lost(b) {
+		if here.isMissedByClients(b) {
 			result.lost = append(result.lost, b)
 		}
 		if b.Observed {
 			result.observed = append(result.observed, b)
 		}
 		switch {
-		case b.Port && !listed: // the standby has other ports
-		case there.serves(other) && here.lost(b):
+		case b.Port && !listed: // The standby listens at other ports, so this port cannot be compared.
+		case there.canServe(other) && here.isMissedByClients(b):
 			result.restored = append(result.restored, b)
-		case b.answersFromBackup() && other.Backup: // both have only backup servers
-		case served && !there.serves(other):
+		case b.answersFromBackup() && other.Backup: // Both have only backup servers, so a move changes nothing.
+		case served && !there.canServe(other):
 			result.lacking = append(result.lacking, b)
 		}
 	}
 	return result
 }
 
-// better reports whether the standby would serve the clients better than the holder: it restores something, and lacks nothing
-// or less than half as much. A backend for which backup servers answer adds no answers, so it outweighs nothing.
-func (c comparison) better() bool {
+// isStandbyBetter reports whether the standby would serve the clients better than the holder. It would if only the holder's
+// HAProxy is dead, or if it restores a backend and lacks less than half as much traffic as it restores. A restored backend
+// counts as no traffic if backup servers already answer for it on the holder.
+func (c serviceComparison) isStandbyBetter() bool {
 	gained, lacking := 0, 0
 	for _, b := range c.restored {
 		if !b.answersFromBackup() {
@@ -120,37 +122,38 @@ func (c comparison) better() bool {
 	return c.revives || len(c.restored) > 0 && (lacking == 0 || 2*lacking < gained)
 }
 
-// without returns c as if the standby did not restore the backends of f.
-func (c comparison) without(f Failure) comparison {
-	c.restored = slices.DeleteFunc(slices.Clone(c.restored), func(b Backend) bool { return f.has(b.Name) })
+// ignoringFailure returns c as if the standby did not restore the backends of f.
+func (c serviceComparison) ignoringFailure(f Failure) serviceComparison {
+	c.restored = slices.DeleteFunc(slices.Clone(c.restored), func(b Backend) bool { return f.hasBackend(b.Name) })
 	return c
 }
 
-// shortfall returns the size of all that clients use and c does not serve. What the holder has shut or retired does not count.
-func (p *placer) shortfall(holder, c Candidate) int {
-	there := c.service()
+// demandShortfall returns the total size of the backends and ports that clients use and that c does not serve. Backends that
+// the holder has shut or retired do not count.
+func (p *placer) demandShortfall(holder, c Candidate) int {
+	there := c.reportedService()
 	switch {
-	case !p.comparable || there == nil:
+	case !p.backendsComparable || there == nil:
 		return 0
 	case there.Dead:
-		return math.MaxInt - 1 // only a member for which the cloud refuses the address is worse
+		return math.MaxInt - 1 // Only a member for which the cloud refuses the address is worse.
 	}
-	here := holder.service()
+	here := holder.reportedService()
 	if here == nil {
 		here = &Service{}
 	}
 	size := 0
-	for _, b := range p.inDemand(here) {
-		other, listed := there.backend(b.Name)
-		if here.wants(b) && !there.serves(other) && (listed || !b.Port) {
+	for _, b := range p.backendsInDemand(here) {
+		other, listed := there.findBackend(b.Name)
+		if here.shouldServe(b) && !there.canServe(other) && (listed || !b.Port) {
 			size += b.Size
 		}
 	}
 	return size
 }
 
-// withSoftWeight returns the holder as it ranks against a better standby. A holder that has lowered its own priority loses
-// nothing more.
+// withSoftWeight returns the holder c as it ranks against a better standby: degraded, and with its SoftWeight added to its
+// priority. A holder that has already lowered its own priority loses nothing more.
 func (c Candidate) withSoftWeight() Candidate {
 	r := *c.Report
 	r.Health = HealthDegraded
@@ -161,7 +164,7 @@ func (c Candidate) withSoftWeight() Candidate {
 	return c
 }
 
-// movesForBackends reports whether the settings of the holder c allow a move to a better standby.
-func (c Candidate) movesForBackends() bool {
-	return c.service() != nil && c.service().SoftWeight != 0 && c.Member.Priority != OwnerPriority
+// allowsMoveForBackends reports whether the settings of the holder c allow a move to a better standby.
+func (c Candidate) allowsMoveForBackends() bool {
+	return c.reportedService() != nil && c.reportedService().SoftWeight != 0 && c.Member.Priority != OwnerPriority
 }

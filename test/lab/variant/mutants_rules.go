@@ -68,7 +68,7 @@ func rankMutants() []Variant {
 			Scene: "Kill HAProxy on lb2, wait until P3 allows for no ignorance any more (Detect, Assign), and kill it on lb1. The " +
 				"address goes to lb2, and lb3 could serve.",
 			Edits: []Edit{
-				{At: "unfit-target", New: "(fit || !fit) && c.Member.ID != a.Holder && !p.full(a, c)"},
+				{At: "unfit-target", New: "c.Member.ID != a.Holder && !p.isFull(a, c)"},
 				// Or the order would be withdrawn at once.
 				{At: "holder-fit", New: "func() (bool, Reason) { fit, why := $; return fit || a.Moving, why }()"},
 			},
@@ -125,7 +125,7 @@ func rankMutants() []Variant {
 				"Assign) is over: lb3 takes the address back. Its return is no reason for a move (MayMove false).",
 			Edits: []Edit{{
 				At:  "rivals",
-				New: "compare(c, holder) <= 0",
+				New: "compareRank(c, holder) <= 0",
 			}},
 		},
 	}

@@ -1,0 +1,145 @@
+package fsm
+
+import (
+	"slices"
+	"time"
+)
+
+// Verdict says what the clients of one address get at its holder, and whether a standby would serve them better. The status,
+// the alerts and the bridge show it.
+type Verdict struct {
+	// Holder is the ID of the member that has the address, or "" if no member has it.
+	Holder string
+
+	// These fields say why clients get errors. Dead: the holder's HAProxy has ended or hangs. NoServer: no server behind the
+	// holder is up. Stopped: HAProxy finds no backend for any request. Failing lists the backends and ports at which every
+	// request fails.
+	Dead, NoServer, Stopped bool
+	Failing                 []Backend
+
+	// These fields are warnings. Errors lists the backends for which some requests fail, and OnBackup the backends for which
+	// backup servers answer. NeverOpen lists the clients' ports at which no balancer is known to have listened.
+	Errors, OnBackup, NeverOpen []string
+	// Lacking lists, by the ID of a standby, the backends that the holder serves and that are broken or shut on the standby.
+	Lacking map[string][]string
+
+	// Rank is the holder's effective priority. It is lowered by the holder's SoftWeight if a standby would serve better.
+	Rank int
+	// Alternative is the name of the best standby that serves what clients miss, or "" if there is none. Reason says why the
+	// address does or does not move to that standby. Outranks is false if the priorities prevent the move.
+	Alternative string
+	Reason      Reason
+	Outranks    bool
+}
+
+// Red reports whether clients get errors.
+func (v Verdict) Red() bool { return v.Dead || v.NoServer || v.Stopped || len(v.Failing) > 0 }
+
+// JudgeService returns a Verdict for each address of v. It is pure, and weighs a standby by the same function as Place.
+func JudgeService(v View, now time.Time) []Verdict {
+	p := newPlacer(v, now)
+	verdicts := make([]Verdict, len(v.Addresses))
+	for i, a := range v.Addresses {
+		if a.Moving { // The clients still arrive at the member that the address leaves.
+			a.Holder = a.From
+		}
+		holder, known := p.findMember(a.Holder)
+		if !known || holder.Report == nil {
+			continue
+		}
+		verdict := &verdicts[i]
+		verdict.Holder = a.Holder
+		verdict.Rank = holder.effectivePriority()
+		verdict.Lacking = p.lackingByStandby(holder)
+		if !holder.Reachable { // The report of a member that does not answer is out of date.
+			continue
+		}
+		verdict.NoServer = slices.ContainsFunc(holder.Report.Checks, func(c Check) bool { return c.AllServersDown })
+		p.addServiceFaults(verdict, holder)
+		if isEligible(holder) {
+			p.addAlternative(verdict, a, holder)
+		}
+	}
+	return verdicts
+}
+
+// addServiceFaults adds to v the errors and warnings that follow from the report of the holder's HAProxy.
+func (p *placer) addServiceFaults(v *Verdict, holder Candidate) {
+	s := holder.reportedService()
+	if s == nil {
+		return
+	}
+	v.Dead = s.Dead
+	if s.Dead || s.Overdue {
+		return
+	}
+	v.Stopped = s.Stopped
+	for _, b := range s.Backends {
+		usage, _ := p.Demand.Find(b.Name)
+		proven := b.Proven || usage.Size > 0 || b.Port && p.worksAtAnyMember(b.Name)
+		switch {
+		case b.Failing && proven && b.State != BackendShut:
+			v.Failing = append(v.Failing, b)
+		case b.Failing && b.Port:
+			v.NeverOpen = append(v.NeverOpen, b.Name)
+		case b.Backup && b.Missed:
+			v.OnBackup = append(v.OnBackup, b.Name)
+		case b.Errors:
+			v.Errors = append(v.Errors, b.Name)
+		}
+	}
+}
+
+// worksAtAnyMember reports whether the backend or port with this name works at any member.
+func (p *placer) worksAtAnyMember(name string) bool {
+	return slices.ContainsFunc(p.Members, func(c Candidate) bool {
+		if c.reportedService() == nil {
+			return false
+		}
+		b, _ := c.reportedService().findBackend(name)
+		return b.State == BackendWorks
+	})
+}
+
+// lackingByStandby returns, for each eligible standby, the backends in demand that work on the holder and not on the
+// standby. If the holder's HAProxy is dead, the backends that it served before count as working.
+func (p *placer) lackingByStandby(holder Candidate) map[string][]string {
+	if holder.reportedService() == nil {
+		return nil
+	}
+	lacking := map[string][]string{}
+	used := p.backendsInDemand(holder.reportedService())
+	for _, c := range p.Members {
+		if c.Member.ID == holder.Member.ID || !isEligible(c) || c.reportedService() == nil || c.reportedService().Dead {
+			continue
+		}
+		for _, b := range used {
+			other, _ := c.reportedService().findBackend(b.Name)
+			if b.State == BackendWorks && other.State != BackendWorks && other.State != BackendUnknown {
+				lacking[c.Member.ID] = append(lacking[c.Member.ID], b.Name)
+			}
+		}
+	}
+	return lacking
+}
+
+// addAlternative adds to v the standby that serves what the clients of the eligible holder miss, if there is one. It prefers
+// a standby that is better overall to a standby that only restores some backends.
+func (p *placer) addAlternative(v *Verdict, a Address, holder Candidate) {
+	targets := p.rankTargets(a)
+	i := slices.IndexFunc(targets, func(c Candidate) bool { return p.compareService(holder, c).isStandbyBetter() })
+	if i >= 0 && holder.allowsMoveForBackends() {
+		v.Rank = holder.withSoftWeight().effectivePriority()
+	}
+	if i < 0 {
+		i = slices.IndexFunc(targets, func(c Candidate) bool {
+			s := c.reportedService()
+			hasServers := !c.Report.hasNoServer() && (s == nil || !s.Empty && !s.Dead)
+			return len(p.compareService(holder, c).restored) > 0 || v.NoServer && hasServers
+		})
+	}
+	if i >= 0 {
+		result := p.challengeHolder(a, holder, targets[i])
+		v.Alternative, v.Reason, v.Outranks = targets[i].displayName(), result.why, result.outranks
+	}
+}
