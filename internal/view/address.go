@@ -20,7 +20,7 @@ const (
 	AddressClaiming AddressState = "claiming"
 	// AddressLost: according to the cloud another machine, or none, has the address.
 	AddressLost AddressState = "lost"
-	// AddressUnverified: the last check with the cloud is missing, too old or failed.
+	// AddressUnverified: the holder has not been verified with the cloud, or the last attempt is too old or has failed.
 	AddressUnverified AddressState = "unverified"
 	// AddressPaused: an operator has paused its moves.
 	AddressPaused AddressState = "paused"
@@ -40,26 +40,28 @@ type Address struct {
 	Since *time.Time `json:"since"`
 	// Moving is the move in progress; null if there is none.
 	Moving *Moving `json:"moving"`
-	// Pinned is null unless only an operator's transfer keeps the address at its holder.
+	// Pinned is set if only an operator's transfer keeps the address at its holder. Otherwise it is null.
 	Pinned *Pin `json:"pinned"`
 	// CutOff says why clients do not reach the holder; it is empty if they do, as far as is known.
 	CutOff string `json:"cut_off,omitempty"`
 	// WorkingProbes are the kinds of probes from outside that have worked for this address, so that their silence counts.
 	WorkingProbes []fsm.ProbeKind `json:"working_probes,omitempty"`
 
-	// What follows stays in the process that has made the Status.
+	// The following fields are not sent, so only the process that has made the Status has them.
 
-	Own MemberState `json:"-"` // the state of this node with regard to this address alone
-	// Verdict is what its clients get.
+	// Own is the state that this node has for this one address.
+	Own MemberState `json:"-"`
+	// Verdict says what the clients of the address get.
 	Verdict fsm.Verdict `json:"-"`
-	// Reach is whether its clients reach the balancers.
+	// Reach says whether the clients of the address reach the balancers.
 	Reach fsm.Reach `json:"-"`
-	// Unverifiable: the provider cannot tell the holder.
+	// Unverifiable says that the provider cannot tell which machine has the address.
 	Unverifiable bool `json:"-"`
 	// Error is why the holder could not be confirmed; "" if it was.
 	Error string `json:"-"`
-	// ExternalChanges is how often this leader has recently moved it back, if something else moves it away so often that
-	// claims wait; otherwise 0. ClaimAfter is when the next claim is due; zero unless one waits.
+	// ExternalChanges is how often this leader has recently claimed the address back. It is 0 unless something else moves
+	// the address away so often that claims are delayed. ClaimAfter is when the delayed claim is due, or zero if no claim
+	// waits.
 	ExternalChanges int       `json:"-"`
 	ClaimAfter      time.Time `json:"-"`
 }
@@ -70,14 +72,14 @@ type Moving struct {
 	Since time.Time `json:"since"`
 }
 
-// Pin says since when the priorities do not count for an address, and which member they would choose Instead. A transfer
-// to that member ends the pin.
+// Pin says that an operator's transfer overrules the priorities for an address. Instead is the member that the priorities
+// would choose. A transfer to that member ends the pin.
 type Pin struct {
 	Since   time.Time `json:"since"`
 	Instead string    `json:"instead"`
 }
 
-// PinOf returns the pin of ip if the priorities would choose another member, as the leader sees it; else nil.
+// PinOf returns the pin of ip in the leader's view v. It returns nil unless the priorities would choose another member.
 func PinOf(ip netip.Addr, v fsm.View, s fsm.State) *Pin {
 	i := slices.IndexFunc(v.Addresses, func(a fsm.Address) bool { return a.IP == ip })
 	if i < 0 {
@@ -88,7 +90,8 @@ func PinOf(ip netip.Addr, v fsm.View, s fsm.State) *Pin {
 		return nil
 	}
 	since := s.Claims[ip].Since
-	if h := s.Handover; h.Requested && (h.IP == ip || !h.IP.IsValid()) {
+	h := s.Handover
+	if h.Requested && (h.IP == ip || !h.IP.IsValid()) {
 		since = h.At
 	}
 	return &Pin{Since: since.UTC(), Instead: s.Members[instead].Name}
@@ -121,8 +124,12 @@ func NewTransition(t fsm.Transition) Transition {
 	return Transition{
 		At: t.At.UTC(), IP: t.IP, From: t.From, To: t.To, Reason: t.Reason,
 		StagesMS: Stages{
-			Detect: Millis(t.Stages.Detect), Elect: Millis(t.Stages.Elect), Bridge: Millis(t.Stages.Bridge), Claim: Millis(t.Stages.Claim),
-			Confirm: Millis(t.Stages.Confirm), Total: Millis(t.Stages.Total()),
+			Detect:  Millis(t.Stages.Detect),
+			Elect:   Millis(t.Stages.Elect),
+			Bridge:  Millis(t.Stages.Bridge),
+			Claim:   Millis(t.Stages.Claim),
+			Confirm: Millis(t.Stages.Confirm),
+			Total:   Millis(t.Stages.Total()),
 		},
 	}
 }
@@ -136,7 +143,7 @@ func (s Status) Moves() []Transition {
 	return moves
 }
 
-// LastMove returns the newest move of an address; nil before the first.
+// LastMove returns the newest move of any address, or nil if no address has moved yet.
 func (s Status) LastMove() *fsm.Transition {
 	if len(s.History) == 0 {
 		return nil

@@ -7,7 +7,7 @@ const maxBackendRows = 12
 
 // BackendTable says which balancer can serve which of the backends and ports that clients use.
 type BackendTable struct {
-	// InUse has the faults first, then the ports and the busiest backends.
+	// InUse lists the backends with faults first, then the ports and the busiest backends.
 	InUse []fsm.BackendInUse `json:"in_use"`
 	// More is how many rows were left out.
 	More int `json:"more,omitempty"`

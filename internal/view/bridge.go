@@ -7,28 +7,28 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// BridgeInUse reports whether the cluster relies on the bridge: on some member, the bridge runs and has been able to relay
-// clients. `buoy setup` starts the bridge on every new balancer, so a bridge that merely runs is no sign of that.
+// BridgeInUse reports whether the cluster relies on the bridge, which means that on some member the bridge runs and has been
+// able to relay clients. A bridge that merely runs proves nothing, because `buoy setup` starts it on every new balancer.
 func (s Status) BridgeInUse() bool {
 	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.UsesBridge })
 }
 
-// ofBridges returns a warning for each balancer to which a bridge cannot relay clients, once the bridge is in use. If the
-// daemon of that balancer has found the cause in haproxy.cfg, there is a warning already.
-func (s Status) ofBridges() (found []Finding) {
+// bridgeFindings returns a warning for each balancer to which a bridge cannot relay clients, once the bridge is in use. It
+// skips a balancer whose daemon has found the cause in haproxy.cfg, because that cause has its own warning.
+func (s Status) bridgeFindings() (found []Finding) {
 	if !s.BridgeInUse() {
 		return nil
 	}
 	for _, target := range s.Members {
-		_, knowsCause := s.find(target.ID, BridgeLines)
-		_, portsChanged := s.find(target.ID, PortsChanged)
+		_, knowsCause := s.findFinding(target.ID, BridgeLines)
+		_, portsChanged := s.findFinding(target.ID, PortsChanged)
 		if knowsCause || portsChanged || !target.Eligible {
 			continue
 		}
 		for _, from := range s.Members {
 			i := slices.IndexFunc(from.RelayFaults, func(f fsm.RelayFault) bool { return f.Member == target.ID })
 			if i >= 0 {
-				found = append(found, describeRelayFault(from.ID, from.RelayFaults[i]))
+				found = append(found, relayFaultFinding(from.ID, from.RelayFaults[i]))
 				break // The other bridges most likely have the same fault.
 			}
 		}
@@ -36,8 +36,8 @@ func (s Status) ofBridges() (found []Finding) {
 	return found
 }
 
-// describeRelayFault returns the warning that the bridge on the member from cannot use a port of another balancer.
-func describeRelayFault(from string, f fsm.RelayFault) Finding {
+// relayFaultFinding returns the warning that the bridge on the member from cannot use a port of another balancer.
+func relayFaultFinding(from string, f fsm.RelayFault) Finding {
 	fact := fmt.Sprintf("the bridge on %s cannot relay clients to %s", from, f.Member)
 	setup := fmt.Sprintf(`run "sudo buoy setup" on %s`, f.Member)
 	var found Finding

@@ -8,12 +8,12 @@ type Code string
 const (
 	NoCluster     Code = "no_cluster"     // this node is not a member
 	NoLeader      Code = "no_leader"      // this node knows no leader
-	OwnView       Code = "own_view"       // the leader could not be asked for its view
+	OwnView       Code = "own_view"       // the leader could not be queried for its view
 	ManyElections Code = "many_elections" // the leader changes too often
 	TooFewMembers Code = "too_few"        // the cluster is too small to survive the loss of a member
 	NoSpare       Code = "no_spare"       // no other member can take an address
 	Paused        Code = "paused"         // an operator has paused all moves
-	Other         Code = "other"          // a member of an older build has not said the code
+	Other         Code = "other"          // a member of an older build has sent no code
 )
 
 // Codes about Finding.Address.
@@ -28,7 +28,7 @@ const (
 	ClientsCutOff Code = "clients_cut_off" // Member has the address, and its clients do not reach it
 )
 
-// Codes about the daemon of Finding.Member.
+// Codes about the daemon of Finding.Member. In the comments, "it" is that daemon.
 const (
 	Unanswered        Code = "unanswered"         // it does not answer the others
 	PortClosed        Code = "port_closed"        // it leads, and another member cannot connect to it
@@ -44,7 +44,7 @@ const (
 	CopiedData        Code = "copied_data"        // its data directory is a copy or a backup
 )
 
-// Codes about the balancer of Finding.Member.
+// Codes about the balancer of Finding.Member. In the comments, "it" is that balancer.
 const (
 	FailedCheck         Code = "check"                // a check fails, or passes with a warning
 	Backends            Code = "backends"             // some requests fail, backup servers answer, or it lacks what clients use
@@ -59,13 +59,13 @@ const (
 // Codes about the bridge.
 const (
 	Bridged       Code = "bridged"        // other balancers serve the clients of Member
-	BridgeLines   Code = "bridge_lines"   // the bridge's lines in haproxy.cfg on Member do not fit the members
+	BridgeLines   Code = "bridge_lines"   // the bridge's lines in haproxy.cfg on Member do not match the members
 	BridgeRules   Code = "bridge_rules"   // rules in haproxy.cfg on Member would misjudge relayed clients
 	BridgeBlocked Code = "bridge_blocked" // another bridge cannot use a port of Member
 	BridgeStopped Code = "bridge_stopped" // the bridge on Member is enabled, and does not run
 )
 
-// Codes about the machine of Finding.Member.
+// Codes about the machine of Finding.Member. In the comments, "it" is that machine.
 const (
 	AddressMissing Code = "address_missing" // it lacks the local address at which the clients of Address arrive
 	Disk           Code = "disk"            // its disk is full

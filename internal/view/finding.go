@@ -17,12 +17,12 @@ const (
 	HealthOK Health = "ok"
 	// HealthWarning: clients are served, but perhaps not after the next fault.
 	HealthWarning Health = "warning"
-	// HealthDegraded: an address is not, or not surely, at a member that serves clients.
+	// HealthDegraded: an address is not at a member that serves clients, or buoy cannot be sure that it is.
 	HealthDegraded Health = "degraded"
 )
 
-// Finding is something that an operator should know or do. The part that notices the fault makes the Finding. The status,
-// the page, alerts and metrics show it, buoy doctor adds its own, and buoy setup offers the Repair.
+// Finding is something that an operator should know or do. The part of buoy that notices the fault creates the Finding. The
+// status, the page, alerts and metrics show it. `buoy doctor` adds findings of its own, and `buoy setup` offers the Repair.
 type Finding struct {
 	Health Health `json:"health"` // HealthWarning or HealthDegraded
 	// Text is the fact and, after a semicolon, the Remedy.
@@ -31,14 +31,15 @@ type Finding struct {
 	// Member is the name of the member, and Address the floating IP, that the Finding is about.
 	Member  string     `json:"member,omitempty"`
 	Address netip.Addr `json:"address,omitzero"`
-	// Remedy says what to do. Commands in it stand in double quotes, and nothing else does. It is empty while buoy is
-	// ending the fault by itself.
+	// Remedy says what to do. Double quotes in it mark commands, and nothing else. It is empty while buoy is repairing the
+	// fault by itself.
 	Remedy string `json:"remedy,omitempty"`
 	// Command is the first command of the Remedy.
 	Command string `json:"command,omitempty"`
 	// Repair is what `buoy setup` on Member can do about the fault.
 	Repair Repair `json:"repair,omitempty"`
-	// Details are the raw errors behind the fact. The status leaves them out; buoy doctor and the page's fold show them.
+	// Details are the raw errors behind the fact. The printed status leaves them out. `buoy doctor` shows them, and so does
+	// a collapsed section of the page.
 	Details string `json:"details,omitempty"`
 }
 
@@ -56,7 +57,7 @@ const (
 	RepairStartBridge    Repair = "start_bridge"    // start buoy-bridge.service
 )
 
-// Warning returns a Finding that does not concern the clients yet.
+// Warning returns a Finding about a fault that does not affect the clients yet.
 func Warning(code Code, fact, remedy string) Finding {
 	f := Finding{Health: HealthWarning, Code: code, Text: fact, Remedy: remedy}
 	if remedy != "" {
@@ -69,7 +70,7 @@ func Warning(code Code, fact, remedy string) Finding {
 	return f
 }
 
-// Degraded returns a Finding that the clients notice.
+// Degraded returns a Finding about a fault that the clients notice.
 func Degraded(code Code, fact, remedy string) Finding {
 	f := Warning(code, fact, remedy)
 	f.Health = HealthDegraded
@@ -112,7 +113,7 @@ type RemedyPart struct {
 // RemedyParts splits the remedy into words and commands.
 func (f Finding) RemedyParts() (parts []RemedyPart) {
 	pieces := strings.Split(f.Remedy, `"`)
-	if len(pieces)%2 == 0 { // A path or a name has brought a quote of its own, so no piece is certainly a command.
+	if len(pieces)%2 == 0 { // A path or a name contains a quote, so the quotes do not mark the commands.
 		return []RemedyPart{{Text: f.Remedy}}
 	}
 	for i, text := range pieces {
@@ -123,21 +124,24 @@ func (f Finding) RemedyParts() (parts []RemedyPart) {
 	return parts
 }
 
-// AddFindings adds what a member has found on its own machine to its answer to a probe. Leaders of older builds read only the
-// texts and the codes.
+// AddFindings adds the findings about a member's own machine to c, the member's answer to a probe. It also adds their texts
+// and codes separately, because leaders of older builds read only those fields.
 func AddFindings(c *fsm.Contact, found []Finding) {
 	for _, f := range found {
-		c.Warnings, c.Codes = append(c.Warnings, f.Text), append(c.Codes, string(f.Code))
+		c.Warnings = append(c.Warnings, f.Text)
+		c.Codes = append(c.Codes, string(f.Code))
 		c.Findings = append(c.Findings, fsm.Finding{
-			Code: string(f.Code), Member: f.Member, Fact: f.Fact(), Remedy: f.Remedy, Repair: string(f.Repair), Details: f.Details, Address: f.Address,
+			Code: string(f.Code), Member: f.Member, Fact: f.Fact(), Remedy: f.Remedy,
+			Repair: string(f.Repair), Details: f.Details, Address: f.Address,
 		})
 	}
 }
 
-// FindingsIn returns what the member that has answered with c has found on its own machine.
+// FindingsIn returns the findings that a member has sent in c, its answer to a probe. It is the reverse of AddFindings.
 func FindingsIn(c fsm.Contact) (found []Finding) {
 	for _, f := range c.Findings {
-		found = append(found, Warning(Code(f.Code), f.Fact, f.Remedy).About(f.Member).At(f.Address).WithRepair(Repair(f.Repair)).WithDetails(f.Details))
+		finding := Warning(Code(f.Code), f.Fact, f.Remedy).About(f.Member).At(f.Address)
+		found = append(found, finding.WithRepair(Repair(f.Repair)).WithDetails(f.Details))
 	}
 	if len(found) > 0 {
 		return found

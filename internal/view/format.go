@@ -31,7 +31,7 @@ func FormatMillis(ms float64) string {
 	return d.Round(time.Second).String()
 }
 
-// PauseOrigin returns the start of p and the member that received the request.
+// PauseOrigin describes when the pause p began, and which member received the request.
 func PauseOrigin(p fsm.Pause) string {
 	return fmt.Sprintf("since %s, by %s", p.Since.Local().Format(time.DateTime), p.By)
 }
@@ -41,7 +41,7 @@ func DrainEnd(now time.Time, until *time.Time) string {
 	if until == nil {
 		return "until undrain"
 	}
-	return "until " + clock(now, *until)
+	return "until " + formatTimeOfDay(now, *until)
 }
 
 // StateText returns the member's state and, if it is drained, the end of the drain.
@@ -60,7 +60,7 @@ func (m Member) StateText(now time.Time) string {
 	}
 }
 
-// PriorityText returns the effective priority, followed by the configured one if that differs.
+// PriorityText returns the effective priority, followed by the configured priority if the two differ.
 func (m Member) PriorityText() string {
 	if m.EffectivePriority == m.Priority {
 		return fmt.Sprint(m.Priority)
@@ -68,34 +68,20 @@ func (m Member) PriorityText() string {
 	return fmt.Sprintf("%d/%d", m.EffectivePriority, m.Priority)
 }
 
-// maxOutput is how many letters of a check's output ChecksText shows. The warnings have all of it.
-const maxOutput = 40
+// maxOutputLength is how many characters of a check's output ChecksText shows. The warnings have the whole output.
+const maxOutputLength = 40
 
 // ChecksText returns the state of each check. For a failed check it adds the cause, or else the beginning of the output.
 func (m Member) ChecksText() string {
 	var checks []string
 	for _, c := range m.Checks {
-		text := c.Name + " ok"
-		if !c.OK {
-			output := []rune(cmp.Or(explanations[c.Cause].short, c.Output))
-			if len(output) > maxOutput {
-				output = append([]rune(strings.TrimSpace(string(output[:maxOutput-1]))), '…')
-			}
-			text = c.Name + " FAILS: " + string(output)
-		} else if c.MoreMissing > 0 {
-			text += " without " + fsm.ListNames(c.Missing, len(c.Missing)+c.MoreMissing)
-		} else if len(c.Missing) > 0 {
-			text += " without " + strings.Join(c.Missing, " and ")
-		}
-		if c.Weight != 0 {
-			text += fmt.Sprintf(" (%+d)", c.Weight)
-		}
-		checks = append(checks, text)
+		checks = append(checks, c.describeState())
 	}
 	if m.PublicFault != "" {
 		checks = append(checks, "clients do NOT reach it")
 	}
-	switch text := strings.Join(checks, ", "); {
+	text := strings.Join(checks, ", ")
+	switch {
 	case text == "" || m.Off:
 		return "-"
 	case m.State == StateUnreachable:
@@ -105,23 +91,45 @@ func (m Member) ChecksText() string {
 	}
 }
 
+// describeState returns the name and the state of c in a few words, and its weight if that is not 0.
+func (c Check) describeState() string {
+	text := c.Name + " ok"
+	switch {
+	case !c.OK:
+		output := []rune(cmp.Or(explanations[c.Cause].short, c.Output))
+		if len(output) > maxOutputLength {
+			output = append([]rune(strings.TrimSpace(string(output[:maxOutputLength-1]))), '…')
+		}
+		text = c.Name + " FAILS: " + string(output)
+	case c.MoreMissing > 0:
+		text += " without " + fsm.ListNames(c.Missing, len(c.Missing)+c.MoreMissing)
+	case len(c.Missing) > 0:
+		text += " without " + strings.Join(c.Missing, " and ")
+	}
+	if c.Weight != 0 {
+		text += fmt.Sprintf(" (%+d)", c.Weight)
+	}
+	return text
+}
+
 // VotersText returns how many voters answer, how many are needed, and how many can still fail.
 func (s Status) VotersText() string {
 	needed := fmt.Sprintf("%d are needed", s.Raft.Quorum)
 	if s.Raft.Quorum == 1 {
 		needed = "1 is needed"
 	}
-	text := fmt.Sprintf("%d of %d answer, %s", s.answering(), s.Raft.Voters, needed)
-	if s.Raft.Leader != "" { // without a leader the majority may already be lost
+	text := fmt.Sprintf("%d of %d answer, %s", s.countAnsweringVoters(), s.Raft.Voters, needed)
+	if s.Raft.Leader != "" { // Without a leader, the majority may already be lost.
 		text += fmt.Sprintf("; survives the loss of %d", s.Raft.Tolerates)
-		if n := s.Raft.Voters; n > 2 && n%2 == 0 {
+		n := s.Raft.Voters
+		if n > 2 && n%2 == 0 {
 			text += fmt.Sprintf(" (so would %d voters)", n-1)
 		}
 	}
 	return text
 }
 
-// NextText returns which member would take over, and why that one.
+// NextText returns which member would take over, and why that member comes first.
 func (s Status) NextText() string {
 	switch {
 	case s.Next != nil:
@@ -132,9 +140,17 @@ func (s Status) NextText() string {
 	return "none: no other member is eligible now"
 }
 
-// HealthLabel returns the word for h above the headline.
+// HealthLabel returns the word that stands for h above the headline.
 func HealthLabel(h Health) string {
-	return map[Health]string{HealthOK: "healthy", HealthWarning: "warning", HealthDegraded: "DEGRADED"}[h]
+	switch h {
+	case HealthOK:
+		return "healthy"
+	case HealthWarning:
+		return "warning"
+	case HealthDegraded:
+		return "DEGRADED"
+	}
+	return ""
 }
 
 // Headline returns where the addresses are, or the main problem, in a few words.
@@ -147,7 +163,7 @@ func (s Status) Headline() string {
 	case s.Raft.Leader == "" && !s.Electing() && s.OnOwnNetwork():
 		return "No machine has the address until there is a leader"
 	case s.Raft.Leader == "" && !s.Electing():
-		return s.stays() + " until there is a leader"
+		return s.describeLeaderlessHeadline() + " until there is a leader"
 	case s.Raft.Leader == "" && len(s.Addresses) == 0:
 		return "A new leader is being elected"
 	case len(s.Addresses) == 0:
@@ -158,7 +174,7 @@ func (s Status) Headline() string {
 		if !ip.isSettled() && !s.Electing() {
 			return s.DescribePlace(ip)
 		}
-		if ip.Holder != holder { // spread, or paused
+		if ip.Holder != holder { // The addresses are spread, or a pause keeps them apart.
 			holder = "several members"
 		}
 	}
@@ -168,8 +184,8 @@ func (s Status) Headline() string {
 	return s.DescribePlace(s.Addresses[0])
 }
 
-// stays returns where the addresses stay without a leader.
-func (s Status) stays() string {
+// describeLeaderlessHeadline returns the beginning of the headline without a leader, which says where the addresses stay.
+func (s Status) describeLeaderlessHeadline() string {
 	if len(s.Addresses) == 1 {
 		ip := s.Addresses[0]
 		if _, isMember := s.Member(ip.Holder); isMember {
@@ -208,7 +224,7 @@ func (ip Address) String() string {
 	return fmt.Sprintf("%s is %s, held by %s", ip.IP, state, ip.HolderText())
 }
 
-// HolderText returns the holder, also if that is no member.
+// HolderText returns the name of the holder. If the holder is not a member, it describes the machine.
 func (ip Address) HolderText() string {
 	switch {
 	case ip.Holder != "":
@@ -240,37 +256,38 @@ func (s Status) VerifiedText(ip Address) string {
 	return "not verified yet"
 }
 
-// HereText returns since when and how long the holder has had ip, if that is known, and whether only an operator keeps it
-// there.
+// HereText returns since when and for how long the holder has had ip, if that is known. It also says if only an operator's
+// transfer keeps ip there. The text begins with punctuation, because it continues a sentence.
 func (s Status) HereText(ip Address) string {
 	text := ""
 	if ip.Since != nil {
-		text = fmt.Sprintf(", here since %s, %s", clock(s.Time, *ip.Since), lasting(s.Time.Sub(*ip.Since)))
+		text = fmt.Sprintf(", here since %s, %s", formatTimeOfDay(s.Time, *ip.Since), formatRoughDuration(s.Time.Sub(*ip.Since)))
 	}
 	if p := ip.Pinned; p != nil {
-		text += fmt.Sprintf("; \"buoy transfer\" has kept it here since %s, whatever the priorities, and %s ends that", clock(s.Time, p.Since), s.transfer(ip, p.Instead))
+		text += fmt.Sprintf("; \"buoy transfer\" has kept it here since %s, whatever the priorities, and %s ends that",
+			formatTimeOfDay(s.Time, p.Since), s.formatTransferCommand(ip, p.Instead))
 	}
 	return text
 }
 
-// transfer returns the command that moves ip to a member.
-func (s Status) transfer(ip Address, member string) string {
+// formatTransferCommand returns the command that moves ip to a member.
+func (s Status) formatTransferCommand(ip Address, member string) string {
 	if len(s.Addresses) > 1 {
-		member += " --ip " + ip.IP.String() // which they need if they are spread
+		member += " --ip " + ip.IP.String() // The command needs this flag if the addresses are spread.
 	}
 	return fmt.Sprintf("\"buoy transfer %s\"", member)
 }
 
-// clock returns the time of day of t, with the date if that is not today's.
-func clock(now, t time.Time) string {
+// formatTimeOfDay returns the time of day of t. It adds the date unless t is on the same day as now.
+func formatTimeOfDay(now, t time.Time) string {
 	if t.Local().Format(time.DateOnly) == now.Local().Format(time.DateOnly) {
 		return t.Local().Format("15:04")
 	}
 	return t.Local().Format("2006-01-02 15:04")
 }
 
-// lasting returns d in its largest unit.
-func lasting(d time.Duration) string {
+// formatRoughDuration returns d in a single unit: minutes, hours or days.
+func formatRoughDuration(d time.Duration) string {
 	switch {
 	case d < time.Minute:
 		return "under a minute"

@@ -13,8 +13,9 @@ type Successor struct {
 	Reason string `json:"reason"`
 }
 
-// next returns the first successor with the reason why it is the first, and what would prevent it from taking over.
-func (s Status) next() *Successor {
+// findSuccessor returns the member that would take over first, or nil if there is none. The Reason says why that member is
+// first, and what would prevent it from taking over.
+func (s Status) findSuccessor() *Successor {
 	if len(s.Successors) == 0 {
 		return nil
 	}
@@ -24,7 +25,7 @@ func (s Status) next() *Successor {
 		m, _ := s.Member(name)
 		others = append(others, m)
 	}
-	why := fmt.Sprintf("priority %d, %s", first.EffectivePriority, whyFirst(first, others))
+	why := fmt.Sprintf("priority %d, %s", first.EffectivePriority, describeWhyFirst(first, others))
 	switch {
 	case s.Paused != nil:
 		why += "; not before \"buoy resume\""
@@ -34,8 +35,8 @@ func (s Status) next() *Successor {
 	return &Successor{ID: first.ID, Reason: why}
 }
 
-// whyFirst returns the reason why next comes before others, which are sorted best first.
-func whyFirst(next Member, others []Member) string {
+// describeWhyFirst returns the reason why next comes before others, which are sorted best first.
+func describeWhyFirst(next Member, others []Member) string {
 	if len(others) == 0 {
 		return "the only other eligible member"
 	}

@@ -20,8 +20,9 @@ func (s *Status) AddReach(addresses []fsm.Address) {
 			}
 		}
 		slices.Sort(ip.WorkingProbes)
-		// Unless the address is being moved, the cloud may have shown it at another machine than the one that was judged.
-		if holder, _ := s.Member(ip.Holder); holder.RaftID == a.Holder {
+		// Unless the address is being moved, the cloud may have shown it at another machine than the Reach is about.
+		holder, _ := s.Member(ip.Holder)
+		if holder.RaftID == a.Holder {
 			ip.CutOff = a.Reach.CutOff
 		} else if a.Reach.CutOff != "" && (a.Moving || a.Ordered != "") {
 			ip.CutOff = fsm.CutOffAndMoving
@@ -32,7 +33,8 @@ func (s *Status) AddReach(addresses []fsm.Address) {
 	}
 }
 
-// addStanding adds how m looks to the clients of ip. If m is unreachable for one address, the others do not change that.
+// addStanding adds to m whether the clients of ip would reach it. Once m is unreachable for one address, a good standing for
+// another address does not change that.
 func (m *Member) addStanding(standing fsm.Standing, ip Address) {
 	m.PublicFault = cmp.Or(m.PublicFault, standing.Unreachable)
 	if ip.Holder == m.ID && ip.CutOff != fsm.CutOffAndMoving {
@@ -48,14 +50,17 @@ func (m *Member) addStanding(standing fsm.Standing, ip Address) {
 	}
 }
 
-// clientsCutOff returns the problem that the clients of ip do not reach its holder, with what keeps the address there.
-func (s Status) clientsCutOff(ip Address, holder Member) Finding {
+// clientsCutOffFinding returns the problem that the clients of ip do not reach its holder. It also says why the address
+// stays there.
+func (s Status) clientsCutOffFinding(ip Address, holder Member) Finding {
 	fact := fmt.Sprintf("clients do not reach %s on %s: %s", ip.IP, holder.ID, ip.CutOff)
-	remedy := s.repairPublicSide(holder)
-	if cause, found := s.find(holder.ID, AddressMissing); found {
+	remedy := s.remedyForPublicFault(holder)
+	if cause, found := s.findFinding(holder.ID, AddressMissing); found {
 		remedy = cause.Remedy
 	}
-	otherIsReached := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible && m.ID != holder.ID && m.PublicFault == "" })
+	otherIsReached := slices.ContainsFunc(s.Members, func(m Member) bool {
+		return m.Eligible && m.ID != holder.ID && m.PublicFault == ""
+	})
 	switch {
 	case ip.CutOff == fsm.CutOffAndMoving || ip.Moving != nil || ip.State == AddressClaiming:
 		remedy = ""
@@ -63,7 +68,8 @@ func (s Status) clientsCutOff(ip Address, holder Member) Finding {
 		fact += ". They would reach no other balancer either"
 	case !ip.Reach.MoveMayHelp:
 		fact += ". The fault seems to follow the address, so it stays"
-		remedy = "see whether the cloud has blocked the address; if not, try \"buoy transfer\", or unassign the address in the cloud's console and assign it again"
+		remedy = "see whether the cloud has blocked the address; if not, try \"buoy transfer\", " +
+			"or unassign the address in the cloud's console and assign it again"
 		if s.OnOwnNetwork() {
 			remedy = `see whether a router or a firewall blocks the address, or another machine uses it; if not, try "buoy transfer"`
 		}
@@ -74,8 +80,8 @@ func (s Status) clientsCutOff(ip Address, holder Member) Finding {
 	return Degraded(ClientsCutOff, fact, remedy).About(holder.ID).At(ip.IP)
 }
 
-// repairPublicSide returns what to do about a balancer that clients do not reach.
-func (s Status) repairPublicSide(m Member) string {
+// remedyForPublicFault returns what to do about a balancer that clients do not reach.
+func (s Status) remedyForPublicFault(m Member) string {
 	if m.FaultByKernel {
 		return fmt.Sprintf("repair the public network of %s: \"ip address\" and \"ip route\" there show what is missing", m.ID)
 	}
@@ -85,17 +91,18 @@ func (s Status) repairPublicSide(m Member) string {
 	return fmt.Sprintf("check the firewall on %s, the cloud's firewall for it, and its public network", m.ID)
 }
 
-// ofReach returns the warnings about balancers that clients would not reach. A holder that is cut off has a worse finding.
-func (s Status) ofReach() (found []Finding) {
+// reachabilityFindings returns the warnings about balancers that clients would not reach. It skips a holder that is cut off,
+// because that holder has a worse finding.
+func (s Status) reachabilityFindings() (found []Finding) {
 	for _, m := range s.Members {
 		cutOff := slices.ContainsFunc(s.Addresses, func(ip Address) bool { return ip.Holder == m.ID && ip.CutOff != "" })
-		_, lacksAddress := s.find(m.ID, AddressMissing) // That finding has the cause, and the command.
+		_, lacksAddress := s.findFinding(m.ID, AddressMissing) // That finding has the cause, and the command.
 		switch {
 		case cutOff, lacksAddress:
 			continue
 		case m.PublicFault != "":
 			fact := fmt.Sprintf("clients would not reach %s: %s", m.ID, m.PublicFault)
-			found = append(found, Warning(PubliclyUnreachable, fact, s.repairPublicSide(m)).About(m.ID))
+			found = append(found, Warning(PubliclyUnreachable, fact, s.remedyForPublicFault(m)).About(m.ID))
 		case m.LosesProbesAt != "":
 			fact := fmt.Sprintf("connections to %s at %s get lost, and connections to another balancer do not", m.ID, m.LosesProbesAt)
 			found = append(found, Warning(ConnectionsLost, fact, "compare their firewalls and their load").About(m.ID))

@@ -13,8 +13,8 @@ type Status struct {
 	Cluster string    `json:"cluster"`
 	Time    time.Time `json:"time"`
 	Version string    `json:"version"`
-	// Self is the name of the node that answers. Everything but Self, Version and Raft is the leader's view if that
-	// answers, else the node's own, and then Warnings says so.
+	// Self is the name of the node that answers. All fields except Self, Version and Raft show the leader's view. If the
+	// leader does not answer, they show the node's own view, and Warnings says so.
 	Self      string    `json:"self"`
 	Raft      Raft      `json:"raft"`
 	Members   []Member  `json:"members"` // by name
@@ -26,11 +26,11 @@ type Status struct {
 	LastTransition *Transition `json:"last_transition"`
 	// Paused is null unless an operator has paused its moves.
 	Paused *fsm.Pause `json:"paused"`
-	// Warnings are for scripts: the texts of Found, and some that are only here.
+	// Warnings are for scripts. They hold the texts of the Findings, and some texts that appear nowhere else.
 	Warnings []string `json:"warnings"`
 	// LostLogLines is how many lines of its log the node could not write since it started.
 	LostLogLines int `json:"lost_log_lines"`
-	// Problems are what was Found and what is wrong with the addresses, the worst first; Health is that of the first one.
+	// Health is the Health of the worst problem. Problems holds the Findings and the faults of the addresses, the worst first.
 	Health   Health    `json:"health"`
 	Problems []Finding `json:"problems"`
 
@@ -40,11 +40,12 @@ type Status struct {
 // Internal is the part of a Status that stays in the process that has made it.
 type Internal struct {
 	Node fsm.Member // this node
-	// LeaderID is raft's ID of the leader. Both are empty when no leader is known.
+	// LeaderID and LeaderAddress are the raft ID and the address of the leader. Both are empty if no leader is known.
 	LeaderID, LeaderAddress string
-	// Awaited is what a node without a cluster waits for, if it looks for one by itself.
+	// Awaited says what a node without a cluster waits for, if the node looks for its cluster by itself.
 	Awaited string
-	// BlockedByHolder is set if only another machine with an address keeps this node from beginning the configured cluster.
+	// BlockedByHolder says that this node would create the configured cluster, if another machine did not have one of the
+	// addresses.
 	BlockedByHolder bool
 	// Others is the view of a member that has a leader, while this node has none; nil if none is known.
 	Others *Status
@@ -59,7 +60,8 @@ type Internal struct {
 	Reason fsm.Reason
 	// History has the past moves of the addresses, oldest first.
 	History []fsm.Transition
-	// Findings has what an operator should know. Before Complete it is what the members' daemons have found.
+	// Findings holds what an operator should know. Before Complete is called, it holds only what the members' daemons have
+	// found.
 	Findings []Finding
 }
 
@@ -70,14 +72,14 @@ type Raft struct {
 	Term  uint64 `json:"term"`
 	// Leader is the leader's name; empty if none is known.
 	Leader string `json:"leader"`
-	// Quorum is how many of the Voters must agree. Tolerates is how many of those that answer now can still fail.
+	// Quorum is how many of the Voters must agree. Tolerates is how many answering voters can still fail.
 	Quorum    int `json:"quorum"`
 	Voters    int `json:"voters"`
 	Tolerates int `json:"tolerates"`
 	// LastContactMS is the time since a follower's last contact with its leader; 0 on a leader, null if there was no
 	// contact yet.
 	LastContactMS *int64 `json:"last_contact_ms"`
-	// Elections is how many leaders this node has seen begin within ElectionWindow.
+	// Elections is how many new leaders this node has seen within ElectionWindow.
 	Elections int `json:"elections,omitempty"`
 }
 
@@ -97,7 +99,7 @@ func (s Status) OnOwnNetwork() bool {
 	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Provider == "layer2" })
 }
 
-// Own returns this node among the members; false if it is none.
+// Own returns the entry of this node, or false if this node is not a member.
 func (s Status) Own() (Member, bool) { return s.Member(s.Self) }
 
 // Member returns the entry of the member with this name.
@@ -110,7 +112,7 @@ func (s Status) Member(id string) (Member, bool) {
 	return Member{}, false
 }
 
-// ForComparison returns s without the values that change while only time passes.
+// ForComparison returns s without the values that change merely because time passes.
 func (s Status) ForComparison() Status {
 	s.Time, s.Raft.LastContactMS = time.Time{}, nil
 	return s
@@ -131,10 +133,14 @@ func (s Status) Master() bool {
 	return ok && m.State == StateMaster
 }
 
-// SeenFrom returns s, the leader's view, with the values that are specific to the node with the view own.
+// SeenFrom returns s, the leader's view, with the node-specific values taken from own, the view of another node.
 func (s Status) SeenFrom(own Status) Status {
-	s.Self, s.Version, s.Time = own.Self, own.Version, own.Time
-	s.Raft.State, s.Raft.LastContactMS, s.Raft.Elections = own.Raft.State, own.Raft.LastContactMS, own.Raft.Elections
+	s.Self = own.Self
+	s.Version = own.Version
+	s.Time = own.Time
+	s.Raft.State = own.Raft.State
+	s.Raft.LastContactMS = own.Raft.LastContactMS
+	s.Raft.Elections = own.Raft.Elections
 	// The leader may not know yet that this node has been restarted.
 	if m, _ := own.Own(); m.CatchingUp {
 		for i := range s.Members {

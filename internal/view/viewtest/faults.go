@@ -13,14 +13,18 @@ import (
 const RawError = "gone: stats socket /run/haproxy/admin.sock: connection refused; " +
 	"GET http://127.0.0.1:80/buoy-health: dial tcp 127.0.0.1:80: connect: connection refused"
 
-// Faults returns three balancers with this kind of provider: "healthy", and with each of the common faults.
+// Faults returns sample statuses of three balancers with this kind of provider, by name. The status "healthy" has no fault,
+// and each of the others has one common fault.
 func Faults(now time.Time, provider string) map[string]view.Status {
 	states := map[string]view.Status{}
-	for name, cause := range map[string]func(*view.Status){
+	for name, addFault := range map[string]func(*view.Status){
 		"healthy":         func(*view.Status) {},
 		"standby stopped": func(s *view.Status) { stopHAProxy(s, 2) },
 		"standby lacks":   breakBackends,
-		"all stopped":     func(s *view.Status) { stopHAProxy(s, 0, 1, 2); s.Successors = nil },
+		"all stopped": func(s *view.Status) {
+			stopHAProxy(s, 0, 1, 2)
+			s.Successors = nil
+		},
 		"bridged": func(s *view.Status) {
 			stopHAProxy(s, 0)
 			s.Members[0].Bridge = &view.Bridge{Target: "lb2", Connections: 12}
@@ -29,24 +33,27 @@ func Faults(now time.Time, provider string) map[string]view.Status {
 		"cannot claim": func(s *view.Status) { s.Members[1].Report.ClaimFault = "permission denied" },
 		"no leader":    loseMajority,
 	} {
-		s := healthy(now, provider)
-		cause(&s)
+		s := newHealthyStatus(now, provider)
+		addFault(&s)
 		s.Complete()
 		states[name] = s
 	}
 	return states
 }
 
-func healthy(now time.Time, provider string) view.Status {
+func newHealthyStatus(now time.Time, provider string) view.Status {
 	s := Status(now)
-	s.Members, s.Successors = nil, []string{"lb2", "lb3"}
+	s.Members = nil
+	s.Successors = []string{"lb2", "lb3"}
 	for i, state := range []view.MemberState{view.StateMaster, view.StateBackup, view.StateBackup} {
 		name := fmt.Sprintf("lb%d", i+1)
 		m := view.NewMember(fsm.Member{
 			ID: name + "-x", Name: name, Address: fmt.Sprintf("10.0.0.%d:7400", i+1), Role: fsm.RoleBalancer, Priority: 110 - 5*i,
 			Provider: provider, ConfigDigest: s.Node.ConfigDigest,
 		}, &fsm.Report{Checks: []fsm.Check{{Name: "haproxy", Known: true, OK: true}}})
-		m.Voter, m.State, m.Eligible, m.PubliclyReachable = true, state, true, new(true)
+		m.State = state
+		m.Voter, m.Eligible = true, true
+		m.PubliclyReachable = new(true)
 		s.Members = append(s.Members, m)
 	}
 	s.Backends = &view.BackendTable{}
@@ -60,7 +67,10 @@ func healthy(now time.Time, provider string) view.Status {
 func stopHAProxy(s *view.Status, members ...int) {
 	for _, i := range members {
 		m := &s.Members[i]
-		m.State, m.Eligible, m.Reason, m.Report.Health = view.StateFault, false, m.ID+" is in FAULT: haproxy", fsm.HealthFault
+		m.State = view.StateFault
+		m.Eligible = false
+		m.Reason = m.ID + " is in FAULT: haproxy"
+		m.Report.Health = fsm.HealthFault
 		m.Report.Checks = []fsm.Check{{Name: "haproxy", Known: true, Fault: true, Cause: fsm.CauseGone, Output: RawError}}
 		m.Checks = []view.Check{{Name: "haproxy", Cause: fsm.CauseGone, Output: RawError}}
 		for _, b := range s.Backends.InUse {
@@ -84,7 +94,10 @@ func cutOffClients(s *view.Status) {
 }
 
 func loseMajority(s *view.Status) {
-	s.Raft, s.LeaderID, s.Successors, s.Backends = view.Raft{State: "Candidate", Voters: 3}, "", nil, nil
+	s.Raft = view.Raft{State: "Candidate", Voters: 3}
+	s.LeaderID = ""
+	s.Successors = nil
+	s.Backends = nil
 	s.Addresses[0].State, s.Addresses[0].VerifiedAt = view.AddressUnverified, nil
 	s.RecoverCommands = "  sudo systemctl stop buoy\n  sudo -u buoy buoy --config /etc/buoy/buoy.yaml recover\n  sudo systemctl start buoy"
 	for i := range s.Members {
