@@ -8,8 +8,8 @@ import (
 	"github.com/buoy-lb/buoy/healthcheck"
 )
 
-// Checks returns the checks of next. Those that are also in now have only a name, and continue unchanged. site is as
-// in Checker.
+// Checks returns the specs for the health checks in next. A check that is also in now gets a spec with only its name,
+// which tells the monitor to keep the running check. For site, see Checker.
 func Checks(now, next []config.Check, site func() healthcheck.Site) []healthcheck.Spec {
 	var specs []healthcheck.Spec
 	for _, c := range next {
@@ -25,14 +25,16 @@ func Checks(now, next []config.Check, site func() healthcheck.Site) []healthchec
 	return specs
 }
 
-// Checker returns the checker for the kind of c. Package config ensures that there is exactly one kind. site returns what
-// clients use. If it is nil, a check of HAProxy only finds out whether HAProxy lives.
+// Checker returns the checker for the kind of c. Package config ensures that c has exactly one kind. site returns the
+// backends and ports that clients use. If site is nil, a check of HAProxy only finds out whether HAProxy is alive.
 func Checker(c config.Check, site func() healthcheck.Site) healthcheck.Checker {
 	switch {
 	case c.HAProxy != nil:
 		h := healthcheck.NewHAProxy(c.HAProxy.Socket, c.HAProxy.Monitor, c.HAProxy.SoftWeight)
-		h.MonitorOptions, h.MonitorOptional = healthcheck.RequestOptions(c.HAProxy.Request), c.HAProxy.MonitorOptional
-		h.Site, h.LifeOnly = site, site == nil
+		h.MonitorOptions = healthcheck.RequestOptions(c.HAProxy.Request)
+		h.MonitorOptional = c.HAProxy.MonitorOptional
+		h.Site = site
+		h.LifeOnly = site == nil
 		return h
 	case c.HTTP != nil:
 		return &healthcheck.HTTP{

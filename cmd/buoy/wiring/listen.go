@@ -25,7 +25,7 @@ const (
 	OtherSocket = "set another path with socket: in the configuration"
 )
 
-// ListenSocket listens on the unix socket at path. It replaces only a socket without a daemon.
+// ListenSocket listens on the unix socket at path. It replaces an existing socket only if no daemon answers there.
 func ListenSocket(ctx context.Context, path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, remedy.Add(fmt.Errorf("socket: %w", err), OtherSocket)
@@ -50,7 +50,8 @@ func ListenSocket(ctx context.Context, path string) (net.Listener, error) {
 	return l, nil
 }
 
-// StaleSocket reports whether there is a socket without a daemon at path. The error says why no new one can be created.
+// StaleSocket reports whether path is a socket at which no daemon answers. An error says why no socket can be created at
+// path.
 func StaleSocket(ctx context.Context, path string) (bool, error) {
 	info, err := os.Lstat(path)
 	switch {
@@ -86,7 +87,7 @@ func ListenHTTP(ctx context.Context, address string) (net.Listener, error) {
 	return l, nil
 }
 
-// NotYetError is an error that may end when the network is up.
+// NotYetError is an error that may go away once the network is up.
 type NotYetError struct{ Err error }
 
 func (e *NotYetError) Error() string { return e.Err.Error() }
@@ -100,22 +101,26 @@ func ListenError(address string, err error) error {
 	if !errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return err
 	}
-	if own := neighbour(address); own.IsValid() {
+	if own := findOwnAddrInSubnet(address); own.IsValid() {
 		return fmt.Errorf("%w; in that network it is %v: is this another node's configuration?", err, own)
 	}
 	return &NotYetError{err}
 }
 
-// neighbour returns this machine's own address in the network of address; the zero Addr if it has none.
-func neighbour(address string) (own netip.Addr) {
+// findOwnAddrInSubnet returns this machine's own address in the subnet of address, or the zero Addr if it has no such
+// address.
+func findOwnAddrInSubnet(address string) (own netip.Addr) {
 	wanted, err := netip.ParseAddrPort(address)
-	all, err2 := network.Addresses()
-	if err != nil || err2 != nil {
+	if err != nil {
+		return own
+	}
+	all, err := network.Addresses()
+	if err != nil {
 		return own
 	}
 	for _, prefix := range all {
 		switch {
-		case prefix.Addr() == wanted.Addr(): // an IPv6 address that is not usable yet
+		case prefix.Addr() == wanted.Addr(): // The machine has this IPv6 address, but cannot use it yet.
 			return netip.Addr{}
 		case prefix.Contains(wanted.Addr()):
 			own = prefix.Addr()

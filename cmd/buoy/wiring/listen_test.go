@@ -65,7 +65,7 @@ func TestNeighbour(t *testing.T) {
 		"localhost:7400":  "invalid IP",
 		"[2001:db8::1]:1": "invalid IP",
 	} {
-		if got := neighbour(address).String(); got != want {
+		if got := findOwnAddrInSubnet(address).String(); got != want {
 			t.Errorf("%s: %s, want %s", address, got, want)
 		}
 	}

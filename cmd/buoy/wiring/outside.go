@@ -15,10 +15,10 @@ import (
 )
 
 // HasOutside reports whether clients can come from outside at all. If the members talk over loopback, as in `buoy demo`,
-// they share one machine, and its network says nothing about any of them.
+// they share one machine, so the state of its network says nothing about any single member.
 func HasOutside(c *config.Config) bool { return !c.Node.Advertise.Addr().IsLoopback() }
 
-// Outside returns the options for watching the way of clients over this network.
+// Outside returns the options for probing over network whether clients reach the balancers.
 func Outside(c *config.Config, network outside.Network) *outside.Options {
 	o := &outside.Options{Network: network, Settings: OutsideSettings(c)}
 	switch {
@@ -28,51 +28,53 @@ func Outside(c *config.Config, network outside.Network) *outside.Options {
 		o.Carrying = outside.CarriedByProgram
 	}
 	if c.Node.Role != config.RoleWitness {
-		o.Locate = (&locator{cfg: *c}).locate
+		o.Locate = (&locator{cfg: *c}).findLocation
 	}
 	return o
 }
 
-// OutsideSettings returns the part of these options that a reload can change.
+// OutsideSettings returns the part of Outside's options that a reload can change.
 func OutsideSettings(c *config.Config) outside.Settings {
 	return outside.Settings{Enabled: c.Outside, HookRuns: len(c.Hooks.OnMaster) > 0 || len(c.Hooks.Notify) > 0}
 }
 
-// locator finds out where a balancer is. It is not safe for concurrent use.
+// locator finds the addresses of this balancer that the probes from outside need. It is not safe for concurrent use.
 type locator struct {
 	cfg config.Config
-	// The metadata service is asked only until it has answered: these addresses stay as long as the machine runs.
-	arrival map[netip.Addr]netip.Addr
-	public  []netip.Addr
+	// These addresses are fetched from the metadata service only once, because they stay the same while the machine runs.
+	localAddrs map[netip.Addr]netip.Addr
+	public     []netip.Addr
 }
 
-func (l *locator) locate(ctx context.Context) outside.Location {
-	if l.arrival == nil {
-		l.askMetadata(ctx)
+// findLocation returns this balancer's local and public addresses, and the addresses of the cloud's API.
+func (l *locator) findLocation(ctx context.Context) outside.Location {
+	if l.localAddrs == nil {
+		l.fetchMetadata(ctx)
 	}
-	location := outside.Location{LocalAddrs: l.arrival, Public: l.public}
+	location := outside.Location{LocalAddrs: l.localAddrs, Public: l.public}
 	switch p := l.cfg.Provider; {
 	case p.Cloud != nil:
 		location.API = ResolveAPI(ctx, p.Cloud.APIURL)
 	case p.Layer2 != nil:
-		location.Public = addressesOn(p.Layer2.Interface, l.cfg.FloatingIPs)
+		location.Public = listInterfaceAddrs(p.Layer2.Interface, l.cfg.FloatingIPs)
 	}
 	return location
 }
 
-func (l *locator) askMetadata(ctx context.Context) {
-	arrival, err := LocalAddrs(ctx, &l.cfg)
+// fetchMetadata fills l.localAddrs and l.public from the metadata service.
+func (l *locator) fetchMetadata(ctx context.Context) {
+	localAddrs, err := LocalAddrs(ctx, &l.cfg)
 	if err != nil {
-		return // The next call asks again.
+		return // The next call of findLocation tries again.
 	}
-	l.arrival = map[netip.Addr]netip.Addr{}
+	l.localAddrs = map[netip.Addr]netip.Addr{}
 	for i, ip := range l.cfg.FloatingIPs {
-		l.arrival[ip] = arrival[i]
+		l.localAddrs[ip] = localAddrs[i]
 	}
 	if l.cfg.Provider.Cloud == nil {
 		return
 	}
-	provider, _ := Metadata(l.cfg.Provider) // Arrival has just made the same one.
+	provider, _ := Metadata(l.cfg.Provider) // The same call has just succeeded in LocalAddrs.
 	if describer, ok := provider.(assigner.Describer); ok {
 		if place, err := describer.Describe(ctx); err == nil && place.Public.IsValid() {
 			l.public = []netip.Addr{place.Public}
@@ -80,8 +82,8 @@ func (l *locator) askMetadata(ctx context.Context) {
 	}
 }
 
-// ResolveAPI returns the addresses of a cloud's API. It returns none if the name cannot be resolved, or if requests go through a
-// proxy: a direct connection is then not wanted.
+// ResolveAPI returns the addresses of a cloud's API. It returns nothing if the name cannot be resolved, or if requests go
+// through a proxy, because the operator then wants no direct connection.
 func ResolveAPI(ctx context.Context, apiURL string) (addresses []netip.AddrPort) {
 	u, err := url.Parse(apiURL)
 	if err != nil {
@@ -94,18 +96,19 @@ func ResolveAPI(ctx context.Context, apiURL string) (addresses []netip.AddrPort)
 	if err != nil {
 		return nil
 	}
-	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", u.Hostname()) // Another check warns about names.
+	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", u.Hostname()) // A host check warns if DNS fails.
 	for _, ip := range ips {
 		addresses = append(addresses, netip.AddrPortFrom(ip.Unmap(), uint16(port)))
 	}
 	return addresses
 }
 
-// addressesOn returns the addresses of an interface at which other machines can reach it, without the floating IPs.
-func addressesOn(name string, floatingIPs []netip.Addr) (own []netip.Addr) {
+// listInterfaceAddrs returns the addresses of an interface at which other machines can reach it, without the floating
+// IPs.
+func listInterfaceAddrs(name string, floatingIPs []netip.Addr) (own []netip.Addr) {
 	link, err := net.InterfaceByName(name)
 	if err != nil {
-		return nil // The provider reports that.
+		return nil // The provider reports a missing interface.
 	}
 	all, _ := link.Addrs()
 	for _, a := range all {

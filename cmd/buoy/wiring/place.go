@@ -14,16 +14,17 @@ import (
 // findTimeout is how long FindCloud waits, since without a metadata service there may be no answer at all.
 const findTimeout = time.Second
 
-// FindCloud asks the metadata services of all clouds at once. It returns the cloud that describes this machine, and the
-// description; the zero values without such an answer in a second, as at any other cloud. inCloud reports any HTTP
-// answer, which also comes from clouds that buoy does not know. A metadataURL that is not "" replaces those of the clouds.
+// FindCloud queries the metadata services of all clouds at once, and returns the cloud that describes this machine, with
+// the description. If no known cloud answers within a second, both are zero values. inCloud reports whether any HTTP
+// answer came, which also happens in clouds that buoy does not know. If metadataURL is not "", it replaces the clouds'
+// own URLs.
 func FindCloud(ctx context.Context, metadataURL string) (cloud clouds.Cloud, place assigner.Place, inCloud bool) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	var answered atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotFirstResponseByte: func() { answered.Store(true) }})
 	type answer struct {
-		cloud clouds.Cloud // the zero one: not this one
+		cloud clouds.Cloud // the zero value if the machine is not in this cloud
 		place assigner.Place
 	}
 	answers := make(chan answer, len(Clouds))
