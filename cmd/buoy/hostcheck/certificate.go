@@ -23,55 +23,60 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// https is the port whose certificates are checked. On others, a TLS client could disturb what listens there. Tests have
-// one of their own.
-var https uint16 = 443
+// httpsPort is the only port whose certificates are checked. On other ports, a TLS client could disturb the service that
+// listens there. Tests change the variable.
+var httpsPort uint16 = 443
 
-// farewell is how long a server may take to close a connection. Tests have more time.
-var farewell = time.Second
+// closeTimeout is how long a server may take to close a connection. Tests raise it.
+var closeTimeout = time.Second
 
 const (
-	// renewal is how long before its end a certificate should have been renewed; a short-lived one in its last tenth.
-	renewal = 10 * 24 * time.Hour
-	// closed is how long after the end of its certificate a site counts as closed, if another certificate is valid.
-	closed = 30 * 24 * time.Hour
-	// socketTimeout leaves time for the other ways if HAProxy's stats socket hangs.
+	// renewalPeriod is how long before it expires a certificate should have been renewed. For a short-lived certificate, the
+	// period is a tenth of its lifetime.
+	renewalPeriod = 10 * 24 * time.Hour
+	// abandonedAfter is how long after its certificate has expired a site counts as abandoned. An abandoned site is not
+	// reported as long as another certificate is valid.
+	abandonedAfter = 30 * 24 * time.Hour
+	// socketTimeout bounds the queries to HAProxy's stats socket, so that time is left for the other sources if it hangs.
 	socketTimeout = 2 * time.Second
 )
 
-// ErrExpired is wrapped by the error about a certificate that clients refuse already.
-var ErrExpired = errors.New("expired")
+// ErrExpired is wrapped by the error about a certificate that has already expired, so that clients refuse it.
+var ErrExpired = errors.New("the certificate has expired")
 
-// CheckCertificates returns an error if the certificate that clients of a site get from this machine has ended, or will soon.
-// named is what [Named] has returned to root, or nil.
+// errAbortHandshake ends a TLS handshake on purpose, as soon as the server has shown its certificate.
+var errAbortHandshake = errors.New("handshake aborted after the certificate was received")
+
+// CheckCertificates returns an error if a certificate that clients get from this machine has expired, or will expire
+// soon. named is what [FindSiteNames] has returned to root, or nil.
 func CheckCertificates(ctx context.Context, c *config.Config, named map[string]string) error {
-	names, valid := candidates(ctx, c, named)
-	var worst, old error
-	for _, at := range arrival(ctx, c) {
+	names, anyValid := collectServerNames(ctx, c, named)
+	var worst, abandoned error
+	for _, at := range findTLSEndpoints(ctx, c) {
 		for _, site := range slices.Sorted(maps.Keys(names)) {
-			checked := site != "" && names[site] == ""
-			end, err := certificate(ctx, at, site, names[site])
+			inHealthCheck := site != "" && names[site] == ""
+			expiry, err := checkSiteCertificate(ctx, at, site, names[site])
 			switch {
 			case err == nil:
-				valid = valid || !end.IsZero()
-			case !checked && time.Since(end) > closed:
-				old = err
+				anyValid = anyValid || !expiry.IsZero()
+			case !inHealthCheck && time.Since(expiry) > abandonedAfter:
+				abandoned = err
 			case worst == nil || errors.Is(err, ErrExpired):
 				worst = err
 			}
 		}
 	}
-	if worst == nil && !valid {
-		return old
+	if worst == nil && !anyValid {
+		return abandoned
 	}
 	return worst
 }
 
-// CheckDefaultCertificate returns an error if clients that name no site get a certificate that has ended. That may be the one of
-// a closed site, while those of all others are valid.
+// CheckDefaultCertificate returns an error if clients that name no site get an expired certificate. The default
+// certificate may belong to an abandoned site, while the certificates of all other sites are valid.
 func CheckDefaultCertificate(ctx context.Context, c *config.Config) error {
-	for _, at := range arrival(ctx, c) {
-		if leaf, _ := served(ctx, at, ""); leaf != nil && time.Now().After(leaf.NotAfter) {
+	for _, at := range findTLSEndpoints(ctx, c) {
+		if leaf, _ := fetchCertificate(ctx, at, ""); leaf != nil && time.Now().After(leaf.NotAfter) {
 			return remedy.Add(fmt.Errorf("clients that name no site get the certificate of %s, which expired on %s",
 				oneline.Of(leaf.DNSNames[0]), leaf.NotAfter.UTC().Format(time.DateOnly)),
 				`name a valid one first in the bind line of haproxy.cfg, and run "sudo systemctl reload haproxy"`)
@@ -80,16 +85,17 @@ func CheckDefaultCertificate(ctx context.Context, c *config.Config) error {
 	return nil
 }
 
-// entrance is an address where web clients connect.
-type entrance struct {
+// tlsEndpoint is an address at which web clients connect with TLS.
+type tlsEndpoint struct {
 	netip.AddrPort
-	tcp bool // after the TLS handshake, HAProxy connects to a server
+	tcpMode bool // HAProxy is in TCP mode here: it connects to a server as soon as the handshake is complete
 }
 
-// arrival returns where web clients of the floating IPs reach this machine; nothing if the metadata service does not
-// answer, which others report, or if clients use no port of a web site: ports often has only that of the health check.
-func arrival(ctx context.Context, c *config.Config) (all []entrance) {
-	if !slices.Contains(c.Ports, 80) && !slices.Contains(c.Ports, https) {
+// findTLSEndpoints returns where web clients of the floating IPs reach this machine. It returns nothing if clients use
+// neither port 80 nor 443, or if the metadata service does not answer, which other checks report. Port 80 counts because
+// the key ports often lists only the port of the health check.
+func findTLSEndpoints(ctx context.Context, c *config.Config) (all []tlsEndpoint) {
+	if !slices.Contains(c.Ports, 80) && !slices.Contains(c.Ports, httpsPort) {
 		return nil
 	}
 	ips, err := wiring.LocalAddrs(ctx, c)
@@ -97,21 +103,23 @@ func arrival(ctx context.Context, c *config.Config) (all []entrance) {
 		return nil
 	}
 	for _, ip := range ips {
-		if !network.IsOwn(ip) { // it is on the holder only
+		if !network.IsOwn(ip) { // Only the holder has this address.
 			ip = c.Node.Advertise.Addr()
 		}
-		at := entrance{AddrPort: netip.AddrPortFrom(ip, https)}
-		passes, decrypts := passesOn(ctx, c, at.AddrPort)
-		if at.tcp = passes; !passes || decrypts {
+		at := tlsEndpoint{AddrPort: netip.AddrPortFrom(ip, httpsPort)}
+		passes, decrypts := detectTCPMode(ctx, c, at.AddrPort)
+		at.tcpMode = passes
+		if !passes || decrypts {
 			all = append(all, at)
 		}
 	}
 	return all
 }
 
-// passesOn is [haproxycfg.Running.PassesOn] for the HAProxy that the checks ask: a server would count buoy's connection as a
-// client. The daemon cannot always read haproxy.cfg. Then a frontend in TCP mode may be the one at this address.
-func passesOn(ctx context.Context, c *config.Config, at netip.AddrPort) (passes, decrypts bool) {
+// detectTCPMode calls [haproxycfg.Running.PassesOn] for the HAProxy that the health checks query. It matters because a
+// server behind a frontend in TCP mode would count buoy's connection as a client. If haproxy.cfg cannot be read,
+// detectTCPMode assumes that any frontend in TCP mode listens at this address.
+func detectTCPMode(ctx context.Context, c *config.Config, at netip.AddrPort) (passes, decrypts bool) {
 	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
 	for _, check := range c.Checks {
@@ -123,7 +131,8 @@ func passesOn(ctx context.Context, c *config.Config, at netip.AddrPort) (passes,
 			if err != nil {
 				return true, false
 			}
-			if passes, decrypts = haproxy.PassesOn(at); passes {
+			passes, decrypts = haproxy.PassesOn(at)
+			if passes {
 				break
 			}
 		}
@@ -131,9 +140,13 @@ func passesOn(ctx context.Context, c *config.Config, at netip.AddrPort) (passes,
 	return passes, decrypts
 }
 
-// candidates returns the names to ask for: those of sites, with "", and others, with the file that has them. If HAProxy shows its
-// certificates, the others are the names in those that end, and valid says whether there are more.
-func candidates(ctx context.Context, c *config.Config, named map[string]string) (names map[string]string, valid bool) {
+// collectServerNames returns the server names whose certificates should be checked. Each name maps to the file in which
+// it was found, or to "" if it comes from a health check.
+//
+// If HAProxy lists its certificates on the stats socket, the names come from the certificates that are due for renewal,
+// and anyValid reports whether there are other certificates. Otherwise the names come from named, or from HAProxy's
+// configuration.
+func collectServerNames(ctx context.Context, c *config.Config, named map[string]string) (names map[string]string, anyValid bool) {
 	shown := map[string]*x509.Certificate{}
 	limit, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
@@ -144,31 +157,33 @@ func candidates(ctx context.Context, c *config.Config, named map[string]string) 
 	}
 	names = map[string]string{}
 	for _, file := range slices.Sorted(maps.Keys(shown)) {
-		if !ending(shown[file], time.Now()) {
-			valid = true
+		if !isDueForRenewal(shown[file], time.Now()) {
+			anyValid = true
 			continue
 		}
-		for _, name := range namesIn(shown[file]) {
+		for _, name := range listCertificateNames(shown[file]) {
 			names[name] = file
 		}
 	}
 	switch {
 	case len(shown) > 0:
+		// HAProxy's own list is complete, so no other source is needed.
 	case named != nil:
 		maps.Copy(names, named)
 	default:
 		names = FindSiteNames(ctx, c, false)
 	}
-	for _, site := range sites(c) {
+	for _, site := range listCheckedSites(c) {
 		if site != "" || len(shown) == 0 {
 			names[site] = ""
 		}
 	}
-	return names, valid
+	return names, anyValid
 }
 
-// FindSiteNames returns what may be names of sites in the files of HAProxy, with these files. With read, it also reads certificates,
-// which only root may do. The daemon does not: their files have keys.
+// FindSiteNames returns the likely names of sites in HAProxy's files, each mapped to its file. If read is set, it also
+// reads the certificates, which only root may do. The daemon does not read them, because their files contain private
+// keys.
 func FindSiteNames(ctx context.Context, c *config.Config, read bool) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
@@ -184,8 +199,9 @@ func FindSiteNames(ctx context.Context, c *config.Config, read bool) map[string]
 	return names
 }
 
-// sites returns the names of the sites that the health checks request; otherwise "", for the default certificate.
-func sites(c *config.Config) (names []string) {
+// listCheckedSites returns the names of the sites that the health checks request. If they request no site by name, it
+// returns the single name "", which stands for the default certificate.
+func listCheckedSites(c *config.Config) (names []string) {
 	add := func(name string) {
 		if _, err := netip.ParseAddr(name); err != nil && strings.Contains(name, ".") {
 			names = append(names, name)
@@ -205,39 +221,40 @@ func sites(c *config.Config) (names []string) {
 	return names
 }
 
-// certificate returns the end of the certificate for site, and an error if it has ended, or will soon. Whether anything
-// listens at all is for the health checks to say. With a file, site may have no certificate there.
-func certificate(ctx context.Context, at entrance, site, file string) (end time.Time, err error) {
-	leaf, refused := served(ctx, at, site)
-	fits := leaf != nil && (site == "" || leaf.VerifyHostname(hello(site)) == nil)
+// checkSiteCertificate returns when the certificate for site expires, and an error if it is due for renewal. It is no
+// error if nothing listens, because the health checks report that. file is where the name was found, or "". A name from a
+// file is only a guess, so it is no error either if the server has no certificate for that name.
+func checkSiteCertificate(ctx context.Context, at tlsEndpoint, site, file string) (expiry time.Time, err error) {
+	leaf, refused := fetchCertificate(ctx, at, site)
+	matches := leaf != nil && (site == "" || leaf.VerifyHostname(serverNameFor(site)) == nil)
 	switch {
 	case refused && site != "" && file == "":
-		return end, remedy.Add(fmt.Errorf("port %d refuses clients of %s: it has no certificate with this name", at.Port(), site),
+		return expiry, remedy.Add(fmt.Errorf("port %d refuses clients of %s: it has no certificate with this name", at.Port(), site),
 			`add one to haproxy.cfg, and run "sudo systemctl reload haproxy"`)
-	case leaf == nil, !fits && file != "":
-		return end, nil
+	case leaf == nil, !matches && file != "":
+		return expiry, nil
 	case site == "":
 		site = leaf.DNSNames[0] + " (for clients that name no site)"
-	case !fits:
+	case !matches:
 		site = leaf.DNSNames[0]
 	}
-	err = judge(leaf, site, at.Port(), time.Now())
+	err = checkExpiry(leaf, site, at.Port(), time.Now())
 	if err != nil && file != "" {
 		err = fmt.Errorf("%s: %w", file, err)
 	}
 	return leaf.NotAfter, err
 }
 
-// served returns the certificate that clients of site get; nil if there is none. refused means that a server has none for
-// this name, such as HAProxy with strict-sni.
-func served(ctx context.Context, at entrance, site string) (leaf *x509.Certificate, refused bool) {
+// fetchCertificate returns the certificate that clients of site get, or nil if they get no certificate. refused means
+// that the server rejects the name, as HAProxy does with strict-sni.
+func fetchCertificate(ctx context.Context, at tlsEndpoint, site string) (leaf *x509.Certificate, refused bool) {
 	dialer := tls.Dialer{Config: &tls.Config{
-		InsecureSkipVerify: true, ServerName: hello(site), // only its end matters
+		InsecureSkipVerify: true, ServerName: serverNameFor(site), // Only the expiry matters, not who has signed the certificate.
 		VerifyConnection: func(state tls.ConnectionState) error {
 			leaf = new(*state.PeerCertificates[0]) // crypto/tls shares the original between connections.
-			leaf.DNSNames = namesIn(leaf)
-			if at.tcp {
-				return errors.New("enough")
+			leaf.DNSNames = listCertificateNames(leaf)
+			if at.tcpMode {
+				return errAbortHandshake
 			}
 			return nil
 		},
@@ -249,14 +266,14 @@ func served(ctx context.Context, at entrance, site string) (leaf *x509.Certifica
 	}
 	defer conn.Close()
 	// HAProxy would log an error if the connection ended before it has answered.
-	_ = errors.Join(conn.SetDeadline(time.Now().Add(farewell)), conn.(*tls.Conn).CloseWrite())
+	_ = errors.Join(conn.SetDeadline(time.Now().Add(closeTimeout)), conn.(*tls.Conn).CloseWrite())
 	_, _ = io.Copy(io.Discard, conn)
 	return leaf, false
 }
 
-// namesIn returns the names and addresses of sites in a certificate. An old one has a single name, in its subject. HAProxy
-// does not show addresses, so the only name may be "".
-func namesIn(leaf *x509.Certificate) []string {
+// listCertificateNames returns the DNS names and IP addresses in a certificate. An old certificate has a single name, in
+// its subject. HAProxy's stats socket does not show IP addresses, so the only name may be "".
+func listCertificateNames(leaf *x509.Certificate) []string {
 	names := slices.Clone(leaf.DNSNames)
 	for _, ip := range leaf.IPAddresses {
 		names = append(names, ip.String())
@@ -267,23 +284,23 @@ func namesIn(leaf *x509.Certificate) []string {
 	return []string{leaf.Subject.CommonName}
 }
 
-// hello returns a name that a client of site may send: for *.example.com, one below example.com.
-func hello(site string) string { return strings.Replace(site, "*", "buoy", 1) }
+// serverNameFor returns a server name that a client of site may send. For *.example.com, it is a name below example.com.
+func serverNameFor(site string) string { return strings.Replace(site, "*", "buoy", 1) }
 
-// ending reports whether a certificate has ended, or should have been renewed.
-func ending(leaf *x509.Certificate, now time.Time) bool {
-	return leaf.NotAfter.Sub(now) < min(renewal, leaf.NotAfter.Sub(leaf.NotBefore)/10)
+// isDueForRenewal reports whether a certificate has expired, or should have been renewed by now.
+func isDueForRenewal(leaf *x509.Certificate, now time.Time) bool {
+	return leaf.NotAfter.Sub(now) < min(renewalPeriod, leaf.NotAfter.Sub(leaf.NotBefore)/10)
 }
 
-// judge returns an error if the certificate of site is ending.
-func judge(leaf *x509.Certificate, site string, port uint16, now time.Time) error {
-	if !ending(leaf, now) {
+// checkExpiry returns an error if the certificate of site has expired, or is due for renewal.
+func checkExpiry(leaf *x509.Certificate, site string, port uint16, now time.Time) error {
+	if !isDueForRenewal(leaf, now) {
 		return nil
 	}
-	end := leaf.NotAfter.UTC().Format(time.DateOnly)
-	err := fmt.Errorf("the certificate of %s on port %d expires on %s", oneline.Of(site), port, end)
+	date := leaf.NotAfter.UTC().Format(time.DateOnly)
+	err := fmt.Errorf("the certificate of %s on port %d expires on %s", oneline.Of(site), port, date)
 	if !now.Before(leaf.NotAfter) {
-		err = fmt.Errorf("the certificate of %s on port %d %w on %s", oneline.Of(site), port, ErrExpired, end)
+		err = detailedError{ErrExpired, fmt.Sprintf("the certificate of %s on port %d expired on %s", oneline.Of(site), port, date)}
 	}
 	return remedy.Add(err, `renew it, and reload the load balancer, such as with "sudo systemctl reload haproxy"`)
 }

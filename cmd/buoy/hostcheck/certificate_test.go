@@ -31,12 +31,12 @@ const renew = `renew it, and reload the load balancer, such as with "sudo system
 func TestEndOfACertificate(t *testing.T) {
 	end := time.Date(2026, 12, 21, 9, 0, 0, 0, time.UTC)
 	leaf := &x509.Certificate{NotBefore: end.AddDate(0, 0, -90), NotAfter: end}
-	if err := judge(leaf, "www.example.com", 443, end.AddDate(0, 0, -10)); err != nil {
+	if err := checkExpiry(leaf, "www.example.com", 443, end.AddDate(0, 0, -10)); err != nil {
 		t.Errorf("ten days before: %v", err)
 	}
-	soon := judge(leaf, "www.example.com", 443, end.AddDate(0, 0, -8))
+	soon := checkExpiry(leaf, "www.example.com", 443, end.AddDate(0, 0, -8))
 	wantError(t, soon, "the certificate of www.example.com on port 443 expires on 2026-12-21", renew)
-	ended := judge(leaf, "www.example.com", 443, end)
+	ended := checkExpiry(leaf, "www.example.com", 443, end)
 	wantError(t, ended, "the certificate of www.example.com on port 443 expired on 2026-12-21", renew)
 	if errors.Is(soon, ErrExpired) || !errors.Is(ended, ErrExpired) {
 		t.Error("they are mistaken for each other")
@@ -83,8 +83,8 @@ func write(t *testing.T, file string, days int) {
 func serve(t *testing.T, dir, level, words string) *config.Config {
 	t.Helper()
 	at := testutil.FreePort(t)
-	defer func(former uint16) { t.Cleanup(func() { https = former }) }(https)
-	https = at.Port()
+	defer func(former uint16) { t.Cleanup(func() { httpsPort = former }) }(httpsPort)
+	httpsPort = at.Port()
 	socket := testutil.StartHAProxy(t, level, fmt.Sprintf(
 		"defaults\n mode http\n timeout client 5s\n timeout server 5s\n timeout connect 5s\nfrontend web\n bind %s %s\n",
 		at, strings.ReplaceAll(words, "DIR", strings.ReplaceAll(dir, " ", `\ `)))).Socket
@@ -137,7 +137,7 @@ func TestCertificatesOfSites(t *testing.T) {
 			want := func(err error, fact string) {
 				t.Helper()
 				day := func(days int) string { return time.Now().UTC().AddDate(0, 0, days).Format(time.DateOnly) }
-				fact = strings.NewReplacer("PORT", fmt.Sprint(https), "YESTERDAY", day(-1), "LONG AGO", day(-300)).Replace(fact)
+				fact = strings.NewReplacer("PORT", fmt.Sprint(httpsPort), "YESTERDAY", day(-1), "LONG AGO", day(-300)).Replace(fact)
 				if err == nil && fact != "" || err != nil && (fact == "" || !strings.Contains(err.Error(), fact+"; ")) {
 					t.Errorf("found %v\nwant  %q", err, fact)
 				}
@@ -160,7 +160,7 @@ func TestCertificateOfAnAddress(t *testing.T) {
 	for level, where := range map[string]string{"operator": file + ": ", "user": ""} {
 		c := serve(t, t.TempDir(), level, "ssl crt "+file)
 		wantError(t, CheckCertificates(t.Context(), c, none),
-			fmt.Sprintf("%sthe certificate of 203.0.113.10 (for clients that name no site) on port %d expired on %s", where, https, time.Now().UTC().AddDate(0, 0, -1).Format(time.DateOnly)), renew)
+			fmt.Sprintf("%sthe certificate of 203.0.113.10 (for clients that name no site) on port %d expired on %s", where, httpsPort, time.Now().UTC().AddDate(0, 0, -1).Format(time.DateOnly)), renew)
 	}
 }
 
@@ -171,14 +171,14 @@ func TestDefaultCertificate(t *testing.T) {
 	write(t, filepath.Join(dir, "www.example.com"), 60)
 	end := time.Now().UTC().AddDate(0, 0, -300).Format(time.DateOnly)
 	c := serve(t, dir, "user", "ssl crt DIR")
-	wantError(t, CheckCertificates(t.Context(), c, none), fmt.Sprintf("the certificate of old.example.com (for clients that name no site) on port %d expired on %s", https, end), renew)
+	wantError(t, CheckCertificates(t.Context(), c, none), fmt.Sprintf("the certificate of old.example.com (for clients that name no site) on port %d expired on %s", httpsPort, end), renew)
 	wantError(t, CheckDefaultCertificate(t.Context(), c), "clients that name no site get the certificate of old.example.com, which expired on "+end,
 		`name a valid one first in the bind line of haproxy.cfg, and run "sudo systemctl reload haproxy"`)
 	c = serve(t, dir, "user", "ssl crt DIR/www.example.com crt DIR")
 	if err := errors.Join(CheckCertificates(t.Context(), c, none), CheckDefaultCertificate(t.Context(), c)); err != nil {
 		t.Errorf("after the remedy: %v", err)
 	}
-	https = testutil.FreePort(t).Port()
+	httpsPort = testutil.FreePort(t).Port()
 	if err := errors.Join(CheckCertificates(t.Context(), c, none), CheckDefaultCertificate(t.Context(), c)); err != nil {
 		t.Errorf("nobody listens: %v", err)
 	}
@@ -202,7 +202,7 @@ func TestServersAreLeftAlone(t *testing.T) {
 					t.Errorf("found %v", err)
 				}
 			}
-			client, err := net.Dial("tcp", netip.AddrPortFrom(c.FloatingIPs[0], https).String())
+			client, err := net.Dial("tcp", netip.AddrPortFrom(c.FloatingIPs[0], httpsPort).String())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -229,8 +229,8 @@ func TestServersAreLeftAlone(t *testing.T) {
 
 // TestPoliteClient: HAProxy logs an error if the connection ends before its answer.
 func TestPoliteClient(t *testing.T) {
-	defer func(former time.Duration) { farewell = former }(farewell)
-	farewell = 2 * time.Minute
+	defer func(former time.Duration) { closeTimeout = former }(closeTimeout)
+	closeTimeout = 2 * time.Minute
 	file := filepath.Join(t.TempDir(), "www.example.com")
 	write(t, file, 60)
 	certificate, err := tls.LoadX509KeyPair(file, file)
@@ -252,7 +252,7 @@ func TestPoliteClient(t *testing.T) {
 		io.Copy(io.Discard, conn)
 		answered.Store(true)
 	}()
-	leaf, _ := served(t.Context(), entrance{AddrPort: netip.MustParseAddrPort(server.Addr().String())}, "www.example.com")
+	leaf, _ := fetchCertificate(t.Context(), tlsEndpoint{AddrPort: netip.MustParseAddrPort(server.Addr().String())}, "www.example.com")
 	if leaf == nil || !answered.Load() {
 		t.Errorf("certificate %v, answered: %v", leaf != nil, answered.Load())
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// ClockSlack is the largest error of a clock that is no problem. With NTP it is far smaller.
+	// ClockSlack is the largest offset of a clock that is not reported. With NTP the offset is far smaller.
 	ClockSlack = time.Minute
 	// ClockRemedy is the remedy for a wrong clock.
 	ClockRemedy = `run "sudo timedatectl set-ntp true"`
@@ -22,13 +22,13 @@ const (
 
 var (
 	// ErrNoClock means that the provider has no API with a clock.
-	ErrNoClock = errors.New("no API")
-	// ErrWrongClock is wrapped by the error about a clock that is wrong.
-	ErrWrongClock = errors.New("the API's")
+	ErrNoClock = errors.New("the provider has no API to compare the clock with")
+	// ErrWrongClock is wrapped by the error about a clock that is off by more than ClockSlack.
+	ErrWrongClock = errors.New("the clock differs from the API's")
 )
 
-// MeasureClockOffset returns how far this machine's clock is ahead of that of p's API, in whole seconds. The error is an
-// ErrWrongClock if that is more than ClockSlack. It does not send the token.
+// MeasureClockOffset returns how far this machine's clock is ahead of the clock of p's API, in whole seconds. If the
+// offset exceeds ClockSlack, the error wraps ErrWrongClock. The request does not contain the token.
 func MeasureClockOffset(ctx context.Context, p config.Provider) (ahead time.Duration, err error) {
 	if p.Cloud == nil {
 		return 0, ErrNoClock
@@ -41,22 +41,24 @@ func MeasureClockOffset(ctx context.Context, p config.Provider) (ahead time.Dura
 	t.DisableKeepAlives = true
 	// With a wrong clock, the certificate may look invalid. The request contains nothing secret.
 	t.TLSClientConfig = &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
-	resp, err := t.RoundTrip(req) // every answer has a date, even a redirect
+	resp, err := t.RoundTrip(req) // Every answer has a date, even a redirect.
 	if err != nil {
 		return 0, err
 	}
 	resp.Body.Close()
-	there, err := http.ParseTime(resp.Header.Get("Date"))
+	apiTime, err := http.ParseTime(resp.Header.Get("Date"))
 	if err != nil {
 		return 0, err
 	}
-	if ahead = time.Since(there).Round(time.Second); ahead.Abs() > ClockSlack {
-		err = remedy.Add(fmt.Errorf("the clock is %v %s %w", ahead.Abs().Round(ClockSlack), DescribeOffset(ahead), ErrWrongClock), ClockRemedy)
+	ahead = time.Since(apiTime).Round(time.Second)
+	if ahead.Abs() > ClockSlack {
+		text := fmt.Sprintf("the clock is %v %s the API's", ahead.Abs().Round(ClockSlack), DescribeOffset(ahead))
+		err = remedy.Add(detailedError{ErrWrongClock, text}, ClockRemedy)
 	}
 	return ahead, err
 }
 
-// DescribeOffset returns how to call a clock that is ahead by this much.
+// DescribeOffset returns "ahead of" for a positive offset, and otherwise "behind".
 func DescribeOffset(ahead time.Duration) string {
 	if ahead > 0 {
 		return "ahead of"
@@ -64,8 +66,9 @@ func DescribeOffset(ahead time.Duration) string {
 	return "behind"
 }
 
-// CheckDNS returns an error if this machine cannot resolve the name of the cloud's API or, if there is one, of the proxy.
-func CheckDNS(ctx context.Context, apiURL string) error {
+// checkDNS returns an error if this machine cannot resolve the name of the cloud's API or, if a proxy is set, of the
+// proxy.
+func checkDNS(ctx context.Context, apiURL string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, apiURL, nil)
 	if err != nil {
 		return err
@@ -74,7 +77,8 @@ func CheckDNS(ctx context.Context, apiURL string) error {
 	if proxy, err := http.ProxyFromEnvironment(req); err == nil && proxy != nil {
 		host = proxy.Hostname()
 	}
-	if _, err := net.DefaultResolver.LookupHost(ctx, host); err != nil { // its text has other numbers each time
+	if _, err := net.DefaultResolver.LookupHost(ctx, host); err != nil {
+		// The resolver's error is left out, because the numbers in its text change with every attempt.
 		return remedy.Add(fmt.Errorf("DNS does not resolve %s", host), `compare /etc/resolv.conf with "getent hosts %s"`, host)
 	}
 	return nil

@@ -8,10 +8,10 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// minSpace is enough for raft's log and its snapshots, in bytes.
-const minSpace = 64 << 20
+// minFreeBytes is the free disk space that Raft's log and its snapshots need.
+const minFreeBytes = 64 << 20
 
-// CheckDiskSpace returns how many bytes are free on the disk of dir. It returns an error if these or the inodes do not suffice.
+// CheckDiskSpace returns how many bytes are free on the disk of dir, and an error if too few bytes or no inodes are free.
 func CheckDiskSpace(dir string) (free uint64, err error) {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(dir, &disk); err != nil {
@@ -19,9 +19,9 @@ func CheckDiskSpace(dir string) (free uint64, err error) {
 	}
 	free = disk.Bavail * uint64(disk.Bsize)
 	switch {
-	case free < minSpace:
-		err = remedy.Add(fmt.Errorf("%s: only %d MiB are free, and buoy needs %d", dir, free>>20, minSpace>>20), `free space, which "df -h %s" shows`, dir)
-	case disk.Files > 0 && disk.Ffree == 0: // some file systems do not count inodes
+	case free < minFreeBytes:
+		err = remedy.Add(fmt.Errorf("%s: only %d MiB are free, and buoy needs %d", dir, free>>20, minFreeBytes>>20), `free space, which "df -h %s" shows`, dir)
+	case disk.Files > 0 && disk.Ffree == 0: // Some file systems do not count inodes.
 		err = remedy.Add(fmt.Errorf("%s: no inode is free", dir), `remove files, which "df -i %s" counts`, dir)
 	}
 	return free, err

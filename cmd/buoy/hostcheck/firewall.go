@@ -11,12 +11,12 @@ import (
 
 var ufwEnabled = regexp.MustCompile(`(?m)^ENABLED="?yes`)
 
-// OpenPortRemedy returns the remedy that lets the other members through the firewall of this machine to its members' port at. It
-// returns "" if neither ufw nor firewalld is on. It needs no root, and so it cannot tell whether the port is open already.
-func OpenPortRemedy(at netip.AddrPort) string { return openPort("", at) }
+// OpenPortRemedy returns the remedy that opens the members' port at in this machine's firewall, or "" if neither ufw nor
+// firewalld is on. It works without root, and therefore cannot tell whether the port is open already.
+func OpenPortRemedy(at netip.AddrPort) string { return findFirewallRemedy("", at) }
 
-// openPort is OpenPortRemedy for the files below root.
-func openPort(root string, at netip.AddrPort) string {
+// findFirewallRemedy is OpenPortRemedy for the files below the directory root.
+func findFirewallRemedy(root string, at netip.AddrPort) string {
 	if conf, err := textfile.Read(root+"/etc/ufw/ufw.conf", textfile.MaxConfig); err == nil && ufwEnabled.Match(conf) {
 		return fmt.Sprintf(`open it in ufw with "sudo ufw allow %d/tcp"`, at.Port())
 	}

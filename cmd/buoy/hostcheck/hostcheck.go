@@ -1,6 +1,6 @@
-// Package hostcheck checks what goes wrong with a machine over time, while its load balancer may still pass its health checks: a
-// full disk, a wrong clock, no DNS, a certificate that expires, or an installation that no longer fits buoy.yaml and the
-// members. No check needs root. The doctor runs the checks once, and the daemon repeats them.
+// Package hostcheck checks what goes wrong with a machine over time, while its load balancer may still pass its health
+// checks: a full disk, a wrong clock, no DNS, a certificate that expires, or an installation that no longer matches
+// buoy.yaml and the members. No check needs root. The doctor runs the checks once, and the daemon repeats them.
 package hostcheck
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// Check is one of these checks. Run returns nil if it finds nothing or cannot find out; its errors have a remedy.
+// Check is one host check. Run returns nil if it finds no fault or cannot tell. Each error of Run has a remedy.
 type Check struct {
 	Code view.Code
 	Run  func(ctx context.Context, c *config.Config) error
@@ -29,12 +29,12 @@ func Checks(c *config.Config) []Check {
 		{view.Certificate, func(ctx context.Context, c *config.Config) error { return CheckCertificates(ctx, c, nil) }},
 	}
 	if c.Provider.Cloud != nil {
-		checks = append(checks, Check{view.DNS, checkNames}, Check{view.Clock, checkClock})
+		checks = append(checks, Check{view.DNS, checkAPIResolves}, Check{view.Clock, checkClock})
 	}
 	return checks
 }
 
-// Findings runs the check for the machine that c configures.
+// Findings runs the check for the machine that c configures, and returns its error, if any, as a warning.
 func (check Check) Findings(ctx context.Context, c *config.Config) []view.Finding {
 	err := check.Run(ctx, c)
 	if err == nil {
@@ -44,19 +44,29 @@ func (check Check) Findings(ctx context.Context, c *config.Config) []view.Findin
 	return []view.Finding{view.Warning(check.Code, c.Node.ID+": "+fact, todo).About(c.Node.ID)}
 }
 
+// detailedError has a specific text for users, and wraps a general error that callers test for with errors.Is.
+type detailedError struct {
+	kind error
+	text string
+}
+
+func (e detailedError) Error() string { return e.text }
+
+func (e detailedError) Unwrap() error { return e.kind }
+
 func checkDisk(_ context.Context, c *config.Config) error {
 	_, err := CheckDiskSpace(c.Node.DataDir)
 	return err
 }
 
-func checkNames(ctx context.Context, c *config.Config) error {
-	return CheckDNS(ctx, c.Provider.Cloud.APIURL)
+func checkAPIResolves(ctx context.Context, c *config.Config) error {
+	return checkDNS(ctx, c.Provider.Cloud.APIURL)
 }
 
 func checkClock(ctx context.Context, c *config.Config) error {
 	_, err := MeasureClockOffset(ctx, c.Provider)
 	if !errors.Is(err, ErrWrongClock) {
-		return nil // An API that does not answer is reported where it matters.
+		return nil // If the API does not answer, the daemon's own requests report that.
 	}
 	return err
 }

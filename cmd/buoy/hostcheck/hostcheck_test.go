@@ -59,8 +59,8 @@ func TestNames(t *testing.T) {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("no DNS in this test")
 	}}
-	wantError(t, CheckDNS(t.Context(), "https://api.example.com/"), "DNS does not resolve api.example.com", `compare /etc/resolv.conf with "getent hosts api.example.com"`)
-	if err := CheckDNS(t.Context(), "https://127.0.0.1/"); err != nil {
+	wantError(t, checkDNS(t.Context(), "https://api.example.com/"), "DNS does not resolve api.example.com", `compare /etc/resolv.conf with "getent hosts api.example.com"`)
+	if err := checkDNS(t.Context(), "https://127.0.0.1/"); err != nil {
 		t.Errorf("an address: %v", err)
 	}
 }

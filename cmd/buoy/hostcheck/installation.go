@@ -16,15 +16,16 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// runSetup is the remedy of each finding that `buoy setup` repairs by changing a file.
-const runSetup = `run "sudo buoy setup" there`
+// runSetupRemedy is the remedy of each finding that `buoy setup` repairs by changing a file.
+const runSetupRemedy = `run "sudo buoy setup" there`
 
-// Installation is what `buoy setup` has arranged on a machine, as it is now. People and tools change it afterwards.
+// Installation is the current state of what `buoy setup` has arranged on a machine. People and tools may have changed it
+// since.
 type Installation struct {
 	Config *config.Config
 	// LocalAddrs has the local address at which the clients of each floating IP arrive; nil if that is not known.
 	LocalAddrs []netip.Addr
-	// HAProxy is the one that the checks ask; nil if it does not run, or if its file cannot be read.
+	// HAProxy is the process that the health checks query. It is nil if HAProxy does not run, or if its file cannot be read.
 	HAProxy *haproxycfg.Running
 	// Cause is why the check of HAProxy fails or warns; "" if it does not.
 	Cause string
@@ -75,16 +76,18 @@ func StoppedBridge(member string) view.Finding {
 	return view.Warning(view.BridgeStopped, "the bridge on "+member+" is enabled, but does not run", remedy).About(member).WithRepair(view.RepairStartBridge)
 }
 
-func (in Installation) host() haproxycfg.Host {
+// haproxyHost returns this machine's addresses in the form that package haproxycfg takes.
+func (in Installation) haproxyHost() haproxycfg.Host {
 	return haproxycfg.Host{Private: in.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, Usable: func(string) bool { return true }}
 }
 
-func (in Installation) warn(code view.Code, fact, remedy string) view.Finding {
+// newWarning returns a warning about this machine.
+func (in Installation) newWarning(code view.Code, fact, remedy string) view.Finding {
 	return view.Warning(code, fact, remedy).About(in.Config.Node.ID)
 }
 
-// haproxyCheck returns the first check of HAProxy in the configuration; nil if there is none.
-func (in Installation) haproxyCheck() *config.HAProxyCheck {
+// findHAProxyCheck returns the first check of HAProxy in the configuration, or nil if there is no such check.
+func (in Installation) findHAProxyCheck() *config.HAProxyCheck {
 	for _, c := range in.Config.Checks {
 		if c.HAProxy != nil && !c.Reverse {
 			return c.HAProxy
@@ -93,10 +96,11 @@ func (in Installation) haproxyCheck() *config.HAProxyCheck {
 	return nil
 }
 
-// CompareWithCheck returns a finding if haproxy.cfg no longer fits the ports or the check of buoy.yaml. It reports only what is
-// certain, because operators arrange HAProxy in many ways, and a warning that cannot be ended hides the next one.
+// CompareWithCheck returns a finding if haproxy.cfg no longer matches the ports or the health check in buoy.yaml. It
+// reports only what is certain: operators arrange HAProxy in many ways, and a false warning that never ends would hide
+// real warnings.
 func (in Installation) CompareWithCheck() []view.Finding {
-	check := in.haproxyCheck()
+	check := in.findHAProxyCheck()
 	if in.HAProxy == nil || check == nil {
 		return nil
 	}
@@ -106,13 +110,13 @@ func (in Installation) CompareWithCheck() []view.Finding {
 	}
 	name := in.Config.Node.ID
 	if served, moved := in.findMovedPorts(monitor); moved {
-		fact := fmt.Sprintf("HAProxy on %s now serves clients at %s, but buoy.yaml has %s", name, DescribePorts(served), DescribePorts(in.configuredPorts(monitor)))
-		remedy := "if that is intended, " + runSetup + " to update buoy.yaml; otherwise correct the bind lines in haproxy.cfg"
-		return []view.Finding{in.warn(view.PortsChanged, fact, remedy).WithRepair(view.RepairPorts)}
+		fact := fmt.Sprintf("HAProxy on %s now serves clients at %s, but buoy.yaml has %s", name, describePorts(served), describePorts(in.configuredPorts(monitor)))
+		remedy := "if that is intended, " + runSetupRemedy + " to update buoy.yaml; otherwise correct the bind lines in haproxy.cfg"
+		return []view.Finding{in.newWarning(view.PortsChanged, fact, remedy).WithRepair(view.RepairPorts)}
 	}
 	var lost []string
-	isSetups := strings.HasSuffix(check.Socket, "/"+haproxycfg.SocketName)
-	if (isSetups || in.Cause == fsm.CauseSocket) && !in.HAProxy.HasSocket(check.Socket) {
+	addedBySetup := strings.HasSuffix(check.Socket, "/"+haproxycfg.SocketName)
+	if (addedBySetup || in.Cause == fsm.CauseSocket) && !in.HAProxy.HasSocket(check.Socket) {
 		lost = append(lost, "stats socket "+check.Socket)
 	}
 	// Without its monitor-uri, HAProxy passes the check to the site, which may answer 200 to any path.
@@ -123,13 +127,13 @@ func (in Installation) CompareWithCheck() []view.Finding {
 		return nil
 	}
 	fact := fmt.Sprintf("haproxy.cfg on %s lacks `%s`, which buoy needs to check HAProxy", name, strings.Join(lost, "` and `"))
-	return []view.Finding{in.warn(view.HAProxyLines, fact, runSetup).WithRepair(view.RepairHAProxyLines)}
+	return []view.Finding{in.newWarning(view.HAProxyLines, fact, runSetupRemedy).WithRepair(view.RepairHAProxyLines)}
 }
 
 // configuredPorts returns the clients' ports of buoy.yaml, and the port of the monitor URL if the check fails there.
 func (in Installation) configuredPorts(monitor *url.URL) []uint16 {
 	ports := slices.Clone(in.Config.Ports)
-	if port := portOf(monitor); in.Cause == fsm.CauseDataPath && port > 0 && !slices.Contains(ports, port) {
+	if port := monitorPort(monitor); in.Cause == fsm.CauseDataPath && port > 0 && !slices.Contains(ports, port) {
 		ports = append(ports, port)
 	}
 	return ports
@@ -137,22 +141,29 @@ func (in Installation) configuredPorts(monitor *url.URL) []uint16 {
 
 // findMovedPorts returns the ports at which HAProxy serves clients, and whether they have replaced a port of buoy.yaml.
 func (in Installation) findMovedPorts(monitor *url.URL) (served []uint16, moved bool) {
-	served, unbound := in.HAProxy.ComparePorts(in.host(), in.configuredPorts(monitor))
+	served, unbound := in.HAProxy.ComparePorts(in.haproxyHost(), in.configuredPorts(monitor))
 	isNew := func(port uint16) bool { return !slices.Contains(in.Config.Ports, port) }
-	monitorGone := in.Cause == fsm.CauseDataPath && slices.Contains(unbound, portOf(monitor))
+	monitorGone := in.Cause == fsm.CauseDataPath && slices.Contains(unbound, monitorPort(monitor))
 	return served, len(served) > 0 && len(unbound) > 0 && (monitorGone || slices.ContainsFunc(served, isNew))
 }
 
-// portOf returns the port of a monitor URL; 0 if there is no URL.
-func portOf(monitor *url.URL) uint16 {
+// monitorPort returns the port of a monitor URL, or 0 if the URL is empty.
+func monitorPort(monitor *url.URL) uint16 {
 	if port, err := strconv.ParseUint(monitor.Port(), 10, 16); err == nil {
 		return uint16(port)
 	}
-	return map[string]uint16{"http": 80, "https": 443}[monitor.Scheme]
+	switch monitor.Scheme {
+	case "http":
+		return 80
+	case "https":
+		return 443
+	default:
+		return 0
+	}
 }
 
-// DescribePorts returns ports in words, such as "port 80" or "the ports 80, 443".
-func DescribePorts(ports []uint16) string {
+// describePorts returns ports in words, such as "port 80" or "the ports 80, 443".
+func describePorts(ports []uint16) string {
 	list := strings.Trim(strings.ReplaceAll(fmt.Sprint(ports), " ", ", "), "[]")
 	if len(ports) == 1 {
 		return "port " + list
@@ -166,24 +177,26 @@ func (in Installation) PlanBridge() (haproxycfg.Plan, bool) {
 	if in.HAProxy == nil || in.LocalAddrs == nil || len(in.Balancers) == 0 || !network.IsOwn(private) {
 		return haproxycfg.Plan{}, false
 	}
-	return in.HAProxy.ProposeBridge(in.host(), in.Balancers), true
+	return in.HAProxy.ProposeBridge(in.haproxyHost(), in.Balancers), true
 }
 
-// JudgeBridge returns what the plan of PlanBridge says against haproxy.cfg as it is. Lines that admit a former member matter
-// even if no bridge runs: its address may now belong to a stranger, who could pose as any client.
+// JudgeBridge returns the findings that follow from p, the result of PlanBridge. Lines that admit a former member are
+// reported even if no bridge runs, because that member's address may now belong to a stranger, who could pose as any
+// client.
 func (in Installation) JudgeBridge(p haproxycfg.Plan) (found []view.Finding) {
-	name, keepsAddress := in.Config.Node.ID, in.Config.Bridge.ClientAddress != config.ClientAddressLost
+	name := in.Config.Node.ID
+	keepsAddress := in.Config.Bridge.ClientAddress != config.ClientAddressLost
 	switch {
 	case in.BridgeInUse && (p.Bridge.LacksBind || p.Bridge.LacksHeader && keepsAddress):
 		fact := fmt.Sprintf("not all other balancers can relay clients to %s: its haproxy.cfg lacks lines for the bridge", name)
-		found = append(found, in.warn(view.BridgeLines, fact, runSetup).WithRepair(view.RepairBridgeLines))
+		found = append(found, in.newWarning(view.BridgeLines, fact, runSetupRemedy).WithRepair(view.RepairBridgeLines))
 	case len(p.Bridge.Strangers) > 0:
 		fact := fmt.Sprintf("haproxy.cfg on %s still accepts the PROXY protocol from %s, which is no balancer of this cluster", name, p.Bridge.Strangers[0])
-		found = append(found, in.warn(view.BridgeLines, fact, runSetup).WithRepair(view.RepairBridgeLines))
+		found = append(found, in.newWarning(view.BridgeLines, fact, runSetupRemedy).WithRepair(view.RepairBridgeLines))
 	}
 	if in.BridgeInUse && keepsAddress && len(p.Rules) > 0 {
 		fact := fmt.Sprintf("in haproxy.cfg on %s, %s", name, haproxycfg.MisjudgedClients)
-		found = append(found, in.warn(view.BridgeRules, fact, `change them as "sudo buoy doctor" there shows, and reload HAProxy`))
+		found = append(found, in.newWarning(view.BridgeRules, fact, `change them as "sudo buoy doctor" there shows, and reload HAProxy`))
 	}
 	return found
 }
