@@ -19,97 +19,99 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// bridge checks what `buoy bridge` needs: on this machine in any case, and on the others if it is used here.
-func (d *doctor) bridge(ctx context.Context) []Finding {
+// examineBridge examines what `buoy bridge` needs: always on this machine, and on the other balancers if this machine
+// uses the bridge.
+func (d *doctor) examineBridge(ctx context.Context) []Finding {
 	const check = "bridge"
-	enabled, runs := d.usesBridge()
+	enabled, runs := d.detectBridge()
 	err := bridge.Check(d.Config)
-	if err == nil && d.balancer() != "HAProxy" {
+	if err == nil && d.describeBalancer() != "HAProxy" {
 		err = errors.New("this node checks a load balancer other than HAProxy")
 	}
 	switch {
 	case err != nil && (enabled || runs):
-		f := wrong(check, err, "systemctl disable --now buoy-bridge")
+		f := newProblemFromError(check, err, "systemctl disable --now buoy-bridge")
 		f.State = Warning
 		return []Finding{f}
 	case err != nil:
 		reason, _ := remedy.Split(err)
-		return []Finding{skipped(check, "it cannot help here: "+reason)}
+		return []Finding{newSkipped(check, "it cannot help here: "+reason)}
 	}
-	others, err := d.otherBalancers()
+	others, err := d.listOtherBalancers()
 	if err != nil {
-		return []Finding{skipped(check, "the other balancers are not known: the daemon does not answer")}
+		return []Finding{newSkipped(check, "the other balancers are not known: the daemon does not answer")}
 	}
-	found, inUse := d.bridgeLines()
+	found, inUse := d.examineBridgeLines()
 	switch {
 	case len(others) == 0 && found[0].State != Warning:
-		return []Finding{skipped(check, "it cannot help here: there is no other balancer")}
+		return []Finding{newSkipped(check, "it cannot help here: there is no other balancer")}
 	case inUse && (enabled || runs):
-		found = append(found, d.relays(ctx, others)...)
+		found = append(found, d.probeRelays(ctx, others)...)
 	}
 	if inUse && enabled && !runs {
-		found = append(found, d.shared(check, Warning, hostcheck.StoppedBridge(d.Config.Node.ID)))
+		found = append(found, d.convertFinding(check, Warning, hostcheck.StoppedBridge(d.Config.Node.ID)))
 	}
 	return found
 }
 
-// otherBalancers returns the members that could serve the clients of this one.
-func (d *doctor) otherBalancers() ([]view.Member, error) {
+// listOtherBalancers returns the members that could serve the clients of this balancer.
+func (d *doctor) listOtherBalancers() ([]view.Member, error) {
 	status, err := d.status()
 	return slices.DeleteFunc(slices.Clone(status.Members), func(m view.Member) bool {
 		return m.Role == fsm.RoleWitness || m.ID == status.Self
 	}), err
 }
 
-// usesBridge reports whether buoy-bridge.service is enabled, and whether a process `buoy bridge` runs that names no other
-// configuration.
-func (d *doctor) usesBridge() (enabled, runs bool) {
-	processes, _ := filepath.Glob(d.root + "/proc/[1-9]*/cmdline") // the pattern is valid
-	return hostcheck.UnitEnabled(d.root, "buoy-bridge.service"), slices.ContainsFunc(processes, func(path string) bool {
+// detectBridge reports whether buoy-bridge.service is enabled, and whether a process `buoy bridge` runs. A process whose
+// --config names another file does not count.
+func (d *doctor) detectBridge() (enabled, runs bool) {
+	processes, _ := filepath.Glob(d.root + "/proc/[1-9]*/cmdline") // The pattern is valid.
+	runs = slices.ContainsFunc(processes, func(path string) bool {
 		args := proc.Process(filepath.Dir(path)).List("cmdline")
 		line := strings.Join(args, " ")
-		another := strings.Contains(line, "--config") && !strings.Contains(line, d.Path)
-		return filepath.Base(args[0]) == "buoy" && slices.Contains(args[1:], "bridge") && !another
+		otherConfig := strings.Contains(line, "--config") && !strings.Contains(line, d.Path)
+		return filepath.Base(args[0]) == "buoy" && slices.Contains(args[1:], "bridge") && !otherConfig
 	})
+	return hostcheck.UnitEnabled(d.root, "buoy-bridge.service"), runs
 }
 
-// relays tests whether clients can be relayed to each port of each other balancer.
-func (d *doctor) relays(ctx context.Context, others []view.Member) []Finding {
+// probeRelays probes whether clients can be relayed to each port of each other balancer.
+func (d *doctor) probeRelays(ctx context.Context, others []view.Member) []Finding {
 	ports := d.Config.Ports
 	found := make([]Finding, len(others)*len(ports))
 	var wg sync.WaitGroup
 	for i := range found {
-		wg.Go(func() { found[i] = d.relay(ctx, others[i/len(ports)], ports[i%len(ports)]) })
+		wg.Go(func() { found[i] = d.probeRelay(ctx, others[i/len(ports)], ports[i%len(ports)]) })
 	}
 	wg.Wait()
 	return slices.Compact(found)
 }
 
-// relay tests one port of another balancer.
-func (d *doctor) relay(ctx context.Context, m view.Member, port uint16) Finding {
+// probeRelay probes whether clients can be relayed to one port of the balancer m.
+func (d *doctor) probeRelay(ctx context.Context, m view.Member, port uint16) Finding {
 	const check = "bridge"
 	at := netip.AddrPortFrom(privateAddress(m), port)
 	switch err := bridge.Prove(ctx, d.Config, at); {
 	case err == nil:
-		return fine(check, "clients can be relayed to %s at %s", m.ID, at)
-	case !m.Eligible: // HAProxy there may be down
-		return skipped(check, fmt.Sprintf("clients cannot be relayed to %s now: %s", m.ID, m.Reason))
+		return newOK(check, "clients can be relayed to %s at %s", m.ID, at)
+	case !m.Eligible: // HAProxy on that member may be down.
+		return newSkipped(check, fmt.Sprintf("clients cannot be relayed to %s now: %s", m.ID, m.Reason))
 	case errors.Is(err, bridge.ErrNoHeader):
-		return warning(check, fmt.Sprintf(`run "sudo buoy setup --bridge" on %s`, m.ID),
+		return newWarning(check, fmt.Sprintf(`run "sudo buoy setup --bridge" on %s`, m.ID),
 			"HAProxy on %s does not expect the PROXY protocol from this machine at %s", m.ID, at)
 	case errors.Is(err, bridge.ErrNotServed):
-		f := wrong(check, fmt.Errorf("%s at %s: %w", m.ID, at, err), "")
+		f := newProblemFromError(check, fmt.Errorf("%s at %s: %w", m.ID, at, err), "")
 		f.State = Warning
 		return f
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return warning(check, fmt.Sprintf(`run "sudo buoy setup --bridge" on %s`, m.ID), "HAProxy on %s does not listen at %s", m.ID, at)
+		return newWarning(check, fmt.Sprintf(`run "sudo buoy setup --bridge" on %s`, m.ID), "HAProxy on %s does not listen at %s", m.ID, at)
 	default:
-		return warning(check, fmt.Sprintf("on %s: allow TCP port %d from this machine", m.ID, port), "%s: %v", m.ID, err)
+		return newWarning(check, fmt.Sprintf("on %s: allow TCP port %d from this machine", m.ID, port), "%s: %v", m.ID, err)
 	}
 }
 
 // privateAddress returns the address of m in the private network, where the daemon listens.
 func privateAddress(m view.Member) netip.Addr {
-	at, _ := netip.ParseAddrPort(m.Address) // cannot fail: the cluster has checked it
+	at, _ := netip.ParseAddrPort(m.Address) // The cluster has checked the address.
 	return at.Addr().Unmap()
 }

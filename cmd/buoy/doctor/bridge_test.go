@@ -36,9 +36,9 @@ func bridgeDoctor(t *testing.T, lb2 string, ports ...uint16) (*doctor, *view.Mem
 			Node: config.Node{ID: "lb1"}, Ports: ports,
 			Checks: []config.Check{{HAProxy: &config.HAProxyCheck{Monitor: "http://127.0.0.1/health"}}},
 		}},
-		root:    t.TempDir(),
-		status:  func() (view.Status, error) { return view.Status{Self: "lb1", Members: members}, nil },
-		checkup: func() checkResults { return checkResults{} },
+		root:          t.TempDir(),
+		status:        func() (view.Status, error) { return view.Status{Self: "lb1", Members: members}, nil },
+		healthResults: func() checkResults { return checkResults{} },
 	}
 	d.installation = d.findInstallation
 	return d, &members[1]
@@ -63,7 +63,7 @@ const down = "skipped haproxy.cfg was not checked: HAProxy does not answer"
 // remedies.
 func (d *doctor) wantBridge(t *testing.T, want ...string) (quoted []string) {
 	t.Helper()
-	all := d.examinations()
+	all := d.listExaminations()
 	i := slices.IndexFunc(all, func(e examination) bool { return e.name == "bridge" })
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		var found []string

@@ -17,7 +17,7 @@ func TestDoctorSaysWhatStatusSays(t *testing.T) {
 	c := config.Check{Name: "haproxy", HAProxy: &config.HAProxyCheck{Socket: filepath.Join(t.TempDir(), "s")}}
 	for _, cause := range []string{fsm.CauseHung, fsm.CauseStopping, fsm.CauseNoBackends, fsm.CauseMonitorURL} {
 		status := view.DescribeCheck("lb1", fsm.Check{Name: c.Name, Cause: cause})
-		got := d.describeHAProxy(c, healthcheck.Result{Cause: cause, Output: "raw errors"})
+		got := d.explainHAProxyFailure(c, healthcheck.Result{Cause: cause, Output: "raw errors"})
 		if got.Found != status.Fact()+" (raw errors)" || !strings.HasPrefix(got.Remedy, status.Remedy) || got.Repair != status.Repair {
 			t.Errorf("%s: %+v, and the status has %+v", cause, got, status)
 		}

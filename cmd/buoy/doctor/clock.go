@@ -7,16 +7,16 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 )
 
-// clock compares the clock with the cloud's.
-func (d *doctor) clock(context.Context) []Finding {
+// examineClock compares this machine's clock with the clock of the cloud's API.
+func (d *doctor) examineClock(context.Context) []Finding {
 	const check = "clock"
-	switch _, err := d.drift(); {
+	switch _, err := d.clockOffset(); {
 	case errors.Is(err, hostcheck.ErrNoClock):
-		return nil // d.members compares the members' clocks
+		return nil // examineMembers compares the members' clocks instead.
 	case errors.Is(err, hostcheck.ErrWrongClock):
-		return []Finding{wrong(check, err, "")}
+		return []Finding{newProblemFromError(check, err, "")}
 	case err != nil:
-		return []Finding{skipped(check, "the API does not send the time: "+err.Error())}
+		return []Finding{newSkipped(check, "the API does not send the time: "+err.Error())}
 	}
-	return []Finding{fine(check, "within a minute of the API's")}
+	return []Finding{newOK(check, "within a minute of the API's")}
 }

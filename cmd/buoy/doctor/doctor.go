@@ -25,8 +25,10 @@ import (
 )
 
 const (
-	examinationTimeout = 5 * time.Second // all run at the same time
-	// examinationGrace is the extra time until a call without a context, such as one to a dead disk, counts as hanging.
+	// examinationTimeout bounds each examination, and so the whole run, because all examinations run at the same time.
+	examinationTimeout = 5 * time.Second
+	// examinationGrace is the extra time after which an examination counts as hanging. Some calls ignore the context, such as
+	// a read from a dead disk.
 	examinationGrace = time.Second
 )
 
@@ -36,100 +38,104 @@ type State string
 // The results of an examination.
 const (
 	OK      State = "ok"
-	Warning State = "warning" // it works, and may become a problem
+	Warning State = "warning" // the examined thing works, but may become a problem
 	Problem State = "problem"
-	Skipped State = "skipped" // it could not be examined, and that is no fault of this node
+	Skipped State = "skipped" // the examination was not possible, through no fault of this node
 )
 
-// Finding is a result of an examination. Remedy is what to do about it; it is empty with OK and Skipped. Below its first
-// line there may be lines for haproxy.cfg.
+// Finding is a result of an examination. Remedy says what to do, and is empty if the state is OK or Skipped. After its
+// first line, Remedy may have lines to add to haproxy.cfg.
 type Finding struct {
 	Check  string `json:"check"`
 	State  State  `json:"state"`
 	Found  string `json:"found"`
 	Remedy string `json:"remedy"`
-	// Code is the code that the status has for the same fault; it is empty if only the doctor finds that fault.
+	// Code is the code that `buoy status` has for the same fault. It is empty if only the doctor finds the fault.
 	Code view.Code `json:"code,omitempty"`
-	// Repair is what `buoy setup` on this machine can do, for the floating IP Address if the repair needs one.
+	// Repair is what `buoy setup` can do on this machine. Address is the floating IP, if the repair concerns an address.
 	Repair  view.Repair `json:"repair,omitempty"`
 	Address netip.Addr  `json:"address,omitzero"`
 
 	explainable bool // the finding is about a check of HAProxy, and a change of haproxy.cfg may be its cause
 }
 
-func fine(check, format string, args ...any) Finding {
+func newOK(check, format string, args ...any) Finding {
 	return Finding{Check: check, State: OK, Found: fmt.Sprintf(format, args...)}
 }
 
-func skipped(check, found string) Finding { return Finding{Check: check, State: Skipped, Found: found} }
+func newSkipped(check, found string) Finding {
+	return Finding{Check: check, State: Skipped, Found: found}
+}
 
-func problem(check, remedy, format string, args ...any) Finding {
+func newProblem(check, remedy, format string, args ...any) Finding {
 	return Finding{Check: check, State: Problem, Found: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
-func warning(check, remedy, format string, args ...any) Finding {
+func newWarning(check, remedy, format string, args ...any) Finding {
 	return Finding{Check: check, State: Warning, Found: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
-// seeLog is the remedy for messages without one of their own.
-const seeLog = "see why: journalctl -u buoy"
+// seeLogRemedy is the remedy for findings that have no better remedy.
+const seeLogRemedy = "see why: journalctl -u buoy"
 
-// wrong returns err as a problem. todo is for errors without a remedy of their own.
-func wrong(check string, err error, todo string) Finding {
+// newProblemFromError returns err as a problem. todo is the remedy if err carries no remedy of its own.
+func newProblemFromError(check string, err error, todo string) Finding {
 	found, own := remedy.Split(err)
 	return Finding{Check: check, State: Problem, Found: found, Remedy: cmp.Or(own, todo)}
 }
 
-// shared returns a finding that the status has too, in the same words. The doctor adds the raw errors. Only a repair on this
-// machine is passed on.
-func (d *doctor) shared(check string, state State, f view.Finding) Finding {
+// convertFinding converts a finding that `buoy status` shows too, so that both use the same words. It adds the raw error,
+// and keeps the repair only if the repair is for this machine.
+func (d *doctor) convertFinding(check string, state State, f view.Finding) Finding {
 	found := Finding{Check: check, State: state, Found: f.Fact(), Remedy: f.Remedy, Code: f.Code}
 	if f.Details != "" && !strings.Contains(found.Found, f.Details) {
 		found.Found += " (" + f.Details + ")"
 	}
 	if f.Member == d.Config.Node.ID && f.Repair != "" {
-		found.Repair, found.Address = f.Repair, f.Address
+		found.Repair = f.Repair
+		found.Address = f.Address
 	}
 	return found
 }
 
 // Node is the node to examine.
 type Node struct {
-	Path    string // of the configuration
+	Path    string // the path of the configuration
 	Config  *config.Config
-	User    string // of the daemon, and now of this process
-	Version string // of this release
+	User    string // the daemon's user, as which this process now runs
+	Version string // the version of this release
 
 	AsRoot AsRoot
 }
 
-// doctor examines one node. The functions are called once, and their results are shared by the examinations.
+// doctor examines one node. Each of its function fields does its work only once, and the examinations share the result.
 type doctor struct {
 	Node
-	root string // of /proc and /etc: "" except in tests
+	root string // the directory that contains /proc and /etc; "" except in tests
 
-	// status asks this node's daemon.
+	// status fetches the status from this node's daemon.
 	status func() (view.Status, error)
-	// provider returns the configured provider, only for reading; nil on a witness.
+	// provider returns the configured provider, or nil on a witness. The doctor only reads through it.
 	provider func() (assigner.Provider, error)
-	// checkup runs each configured check once.
-	checkup func() checkResults
-	// installation returns this machine as it is now.
+	// healthResults runs each configured health check, and returns the results.
+	healthResults func() checkResults
+	// installation returns the current state of this machine.
 	installation func() installation
-	// drift returns how far this machine's clock is ahead of the cloud's.
-	drift func() (ahead time.Duration, err error)
+	// clockOffset returns how far this machine's clock is ahead of the cloud's.
+	clockOffset func() (ahead time.Duration, err error)
 }
 
 func newDoctor(n Node) *doctor {
-	d, cfg := &doctor{Node: n}, n.Config
-	// Not the context of the first caller, because the others need the result even if that one is cancelled. Each call
-	// has its own timeout.
+	d := &doctor{Node: n}
+	cfg := n.Config
+	// The shared calls do not use the context of their first caller, because the other callers need the result even if the
+	// first is cancelled. Each call has its own timeout.
 	ctx := context.Background()
 	d.status = sync.OnceValues(func() (view.Status, error) { return api.NewLocal(cfg.Socket).Status(ctx) })
 	d.provider = sync.OnceValues(func() (assigner.Provider, error) { return wiring.Provider(cfg, n.Version, hclog.NewNullLogger()) })
-	d.checkup = sync.OnceValue(d.runChecks)
+	d.healthResults = sync.OnceValue(d.runChecks)
 	d.installation = sync.OnceValue(d.findInstallation)
-	d.drift = sync.OnceValues(func() (time.Duration, error) {
+	d.clockOffset = sync.OnceValues(func() (time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
 		defer cancel()
 		return hostcheck.MeasureClockOffset(ctx, cfg.Provider)
@@ -137,49 +143,50 @@ func newDoctor(n Node) *doctor {
 	return d
 }
 
-// examination examines one thing and returns one or several findings.
+// examination is one step of the doctor. name is what the output calls the step if it hangs.
 type examination struct {
 	name string
 	run  func(context.Context) []Finding
 }
 
-// examinations returns all examinations, in the order in which an operator should solve their problems.
-func (d *doctor) examinations() []examination {
+// listExaminations returns all examinations, in the order in which an operator should solve their problems.
+func (d *doctor) listExaminations() []examination {
 	return []examination{
-		{"configuration", d.configuration},
-		{"secret", d.secret},
-		{"data", d.dataDir},
-		{"hooks", d.hooks},
-		{"ports", d.ports},
-		{"cloud", d.cloud},
-		{"clock", d.clock},
-		{"checks", func(context.Context) []Finding { return d.checks() }},
-		{"haproxy.cfg", d.haproxyConfig},
-		{"arrival", d.arrival},
-		{"outside", d.outside},
-		{"certificate", d.certificate},
-		{"bridge", d.bridge},
-		{"members", d.members},
+		{"configuration", d.examineConfiguration},
+		{"secret", d.examineSecret},
+		{"data", d.examineDataDir},
+		{"hooks", d.examineHooks},
+		{"ports", d.examinePorts},
+		{"cloud", d.examineProvider},
+		{"clock", d.examineClock},
+		{"checks", func(context.Context) []Finding { return d.examineHealthChecks() }},
+		{"haproxy.cfg", d.examineHAProxyConfig},
+		{"arrival", d.examineListeners},
+		{"outside", d.examineOutside},
+		{"certificate", d.examineCertificates},
+		{"bridge", d.examineBridge},
+		{"members", d.examineMembers},
 	}
 }
 
-// Examine examines n, and calls each with the findings in order, as soon as they are known.
+// Examine examines n. It passes the findings to each in a fixed order, as soon as they are known.
 func Examine(ctx context.Context, n Node, each func(Finding)) error {
-	return examine(ctx, newDoctor(n).examinations(), each)
+	return runExaminations(ctx, newDoctor(n).listExaminations(), each)
 }
 
-// examine runs all examinations at the same time. Those that hang are reported, and end with the process.
-func examine(ctx context.Context, all []examination, each func(Finding)) error {
+// runExaminations runs all examinations at the same time. An examination that hangs is reported as a problem, and its
+// goroutine ends with the process.
+func runExaminations(ctx context.Context, all []examination, each func(Finding)) error {
 	limit, cancel := context.WithTimeout(ctx, examinationTimeout+examinationGrace)
 	defer cancel()
 	running, cancel := context.WithTimeout(ctx, examinationTimeout)
 	defer cancel()
 	results := make([]chan []Finding, len(all))
 	for i, e := range all {
-		results[i] = make(chan []Finding, 2) // for both results below; the first one counts
+		results[i] = make(chan []Finding, 2) // There is room for the result and the timeout. The first to arrive counts.
 		go func() { results[i] <- e.run(running) }()
 		context.AfterFunc(limit, func() {
-			results[i] <- []Finding{problem(e.name, "look for a disk or a program that hangs: dmesg, ps",
+			results[i] <- []Finding{newProblem(e.name, "look for a disk or a program that hangs: dmesg, ps",
 				"no result within %v", examinationTimeout)}
 		})
 	}
@@ -195,8 +202,8 @@ func examine(ctx context.Context, all []examination, each func(Finding)) error {
 	return nil
 }
 
-// is reports whether err is an E, or wraps one.
-func is[E error](err error) bool {
+// isError reports whether err, or an error that it wraps, has the type E.
+func isError[E error](err error) bool {
 	_, ok := errors.AsType[E](err)
 	return ok
 }

@@ -17,10 +17,10 @@ func TestExaminationThatHangs(t *testing.T) {
 		end := make(chan struct{})
 		all := []examination{{"disk", func(context.Context) []Finding { <-end; return nil }}}
 		for range 20 {
-			all = append(all, examination{"well", func(context.Context) []Finding { return []Finding{fine("well", "")} }})
+			all = append(all, examination{"well", func(context.Context) []Finding { return []Finding{newOK("well", "")} }})
 		}
 		count := map[State]int{}
-		if err := examine(t.Context(), all, func(f Finding) { count[f.State]++ }); err != nil {
+		if err := runExaminations(t.Context(), all, func(f Finding) { count[f.State]++ }); err != nil {
 			t.Error(err)
 		}
 		if count[Problem] != 1 || count[OK] != 20 {
@@ -36,9 +36,9 @@ func TestExaminationsCutShort(t *testing.T) {
 	all := []examination{{"disk", func(looking context.Context) []Finding {
 		cancel()
 		<-looking.Done()
-		return []Finding{problem("disk", "", "no answer in time")}
+		return []Finding{newProblem("disk", "", "no answer in time")}
 	}}}
-	if err := examine(ctx, all, func(f Finding) { t.Errorf("%+v", f) }); err == nil {
+	if err := runExaminations(ctx, all, func(f Finding) { t.Errorf("%+v", f) }); err == nil {
 		t.Error("it claims to have seen all")
 	}
 }
@@ -54,7 +54,7 @@ func TestPortsOfADaemonThatHangs(t *testing.T) {
 		Node:   Node{Config: &config.Config{Node: config.Node{Listen: netip.MustParseAddrPort(l.Addr().String())}, HTTP: l.Addr().String()}},
 		status: func() (view.Status, error) { return view.Status{}, context.DeadlineExceeded },
 	}
-	if found := d.ports(t.Context()); len(found) > 0 {
+	if found := d.examinePorts(t.Context()); len(found) > 0 {
 		t.Errorf("%+v", found)
 	}
 }

@@ -17,113 +17,120 @@ import (
 	"github.com/buoy-lb/buoy/internal/network"
 )
 
-// arrival checks that the load balancer listens on the clients' ports: where the cloud delivers the packets for each
-// floating IP, even if another node holds it now, and where the other members connect.
-func (d *doctor) arrival(ctx context.Context) []Finding {
+// examineListeners examines whether the load balancer listens on the clients' ports: at the local address of each
+// floating IP, even if another node holds the IP now, and at the address where the other members connect. The output
+// calls this examination "arrival".
+func (d *doctor) examineListeners(ctx context.Context) []Finding {
 	var found []Finding
 	if c := d.Config; len(c.Ports) == 0 && c.Node.Role != config.RoleWitness && (c.Provider.Cloud != nil || c.RestartGrace > 0) {
-		found = append(found, warning("arrival", "set them in "+d.Path+", such as ports: [80, 443]",
+		found = append(found, newWarning("arrival", "set them in "+d.Path+", such as ports: [80, 443]",
 			"the ports on which clients connect are not known: neither ports nor the URL of a check names one"))
 	}
-	if d.Config.Provider.Cloud != nil { // otherwise it is not known where packets arrive
+	if d.Config.Provider.Cloud != nil { // Only with a cloud is the local address of a floating IP known.
 		for _, ip := range d.Config.FloatingIPs {
-			found = append(found, d.arrivalOf(ctx, ip)...)
+			found = append(found, d.examineLocalAddr(ctx, ip)...)
 		}
 	}
-	return append(append(found, d.restart(ctx)...), d.sites()...)
+	return slices.Concat(found, d.examineAdvertisedAddr(ctx), d.examineSitePorts())
 }
 
-// sites compares the clients' ports with those of haproxy.cfg. By default, ports are those of the URLs that the checks ask:
-// a frontend that has only a monitor-uri answers there, whatever happens to the clients.
-func (d *doctor) sites() []Finding {
+// examineSitePorts warns if HAProxy serves clients on none of the ports in buoy.yaml. By default these ports come from
+// the URLs of the health checks. A frontend with only a monitor-uri may answer there, even while the site is down.
+func (d *doctor) examineSitePorts() []Finding {
 	in := d.installation()
-	if in.unknown != nil || len(d.Config.Ports) == 0 || len(in.CompareWithCheck()) > 0 {
-		return nil // d.bridge or d.haproxyConfig says why.
+	if in.err != nil || len(d.Config.Ports) == 0 || len(in.CompareWithCheck()) > 0 {
+		return nil // examineBridge or examineHAProxyConfig says why.
 	}
-	haproxy, arrival := in.HAProxy, in.LocalAddrs
+	haproxy := in.HAProxy
 	sites := haproxy.Propose(haproxycfg.Host{
-		Private: d.Config.Node.Advertise.Addr(), LocalAddrs: arrival, Usable: func(string) bool { return true },
+		Private: d.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, Usable: func(string) bool { return true },
 	}).Ports
 	named := func(port uint16) bool { return slices.Contains(d.Config.Ports, port) }
 	switch {
 	case slices.ContainsFunc(sites, named):
 		return nil
 	case len(sites) == 0:
-		return []Finding{warning("arrival", "see which frontend is disabled, or has no servers",
-			"HAProxy serves no clients: in %s, port %s only answers the check", haproxy.Path, list(d.Config.Ports))}
+		return []Finding{newWarning("arrival", "see which frontend is disabled, or has no servers",
+			"HAProxy serves no clients: in %s, port %s only answers the check", haproxy.Path, formatPorts(d.Config.Ports))}
 	}
-	return []Finding{warning("arrival", fmt.Sprintf("write `ports: [%s]` in %s", list(sites), d.Path),
-		"HAProxy serves clients at port %s, but buoy tests port %s: it would not notice that the site is down", list(sites), list(d.Config.Ports))}
+	return []Finding{newWarning("arrival", fmt.Sprintf("write `ports: [%s]` in %s", formatPorts(sites), d.Path),
+		"HAProxy serves clients at port %s, but buoy tests port %s: it would not notice that the site is down", formatPorts(sites), formatPorts(d.Config.Ports))}
 }
 
-// list returns ports as in buoy.yaml.
-func list(ports []uint16) string {
+// formatPorts returns ports separated by commas, as in buoy.yaml.
+func formatPorts(ports []uint16) string {
 	return strings.Trim(strings.ReplaceAll(fmt.Sprint(ports), " ", ", "), "[]")
 }
 
-func (d *doctor) arrivalOf(ctx context.Context, ip netip.Addr) []Finding {
+// examineLocalAddr examines whether this machine has the local address of ip, and whether the load balancer listens
+// there.
+func (d *doctor) examineLocalAddr(ctx context.Context, ip netip.Addr) []Finding {
 	const check = "arrival"
 	provider, err := d.provider()
 	if err != nil {
-		return nil // reported by d.cloud
+		return nil // examineProvider reports the error.
 	}
 	local, anchor := ip, false
 	if t, ok := provider.(assigner.Translator); ok {
-		if local, anchor, err = t.LocalAddr(ctx, ip); err != nil {
-			return []Finding{skipped(check, "cannot find the local address: "+err.Error())}
+		local, anchor, err = t.LocalAddr(ctx, ip)
+		if err != nil {
+			return []Finding{newSkipped(check, "cannot find the local address: "+err.Error())}
 		}
 	}
 	switch {
 	case (local == ip || anchor) && !network.IsOwn(local):
-		return []Finding{d.shared(check, Problem, hostcheck.MissingAddress(d.Config.Node.ID, ip, local))}
+		return []Finding{d.convertFinding(check, Problem, hostcheck.MissingAddress(d.Config.Node.ID, ip, local))}
 	case local == ip, anchor:
-		return d.frontends(ctx, ip, local)
+		return d.examineFrontends(ctx, ip, local)
 	}
-	custom := fine(check, "packets to %s arrive at the public address %s: this %s has no anchor address, as with a custom image",
+	custom := newOK(check, "packets to %s arrive at the public address %s: this %s has no anchor address, as with a custom image",
 		ip, local, clouds.Of(d.Config.Provider.Kind).Noun)
-	return append([]Finding{custom}, d.frontends(ctx, ip, local)...)
+	return append([]Finding{custom}, d.examineFrontends(ctx, ip, local)...)
 }
 
-// frontends checks that the load balancer listens on the clients' ports at local, where packets for ip arrive.
-func (d *doctor) frontends(ctx context.Context, ip, local netip.Addr) []Finding {
+// examineFrontends examines whether the load balancer listens on the clients' ports at local, the local address of ip.
+func (d *doctor) examineFrontends(ctx context.Context, ip, local netip.Addr) []Finding {
 	const check = "arrival"
 	var found []Finding
 	for _, port := range d.Config.Ports {
 		switch at := netip.AddrPortFrom(local, port).String(); {
-		case accepts(ctx, at):
-			found = append(found, fine(check, "%s listens at %s, where packets to %s arrive", d.balancer(), at, ip))
-		case !d.serves():
-			return []Finding{skipped(check, d.balancer()+" does not pass its check, so its ports were not tested")}
+		case canConnect(ctx, at):
+			found = append(found, newOK(check, "%s listens at %s, where packets to %s arrive", d.describeBalancer(), at, ip))
+		case !d.passesAnyCheck():
+			return []Finding{newSkipped(check, d.describeBalancer()+" does not pass its check, so its ports were not tested")}
 		default:
-			found = append(found, problem(check, d.listen(at), "%s does not listen at %s, where packets to %s arrive", d.balancer(), at, ip))
+			found = append(found, newProblem(check, d.listenRemedy(at), "%s does not listen at %s, where packets to %s arrive", d.describeBalancer(), at, ip))
 		}
 	}
 	return found
 }
 
-// restart checks that the load balancer listens on the clients' ports at node.advertise's address. Without that, a restart
-// of the daemon that takes longer than usual moves the addresses.
-func (d *doctor) restart(ctx context.Context) []Finding {
+// examineAdvertisedAddr examines whether the load balancer listens on the clients' ports at the address of
+// node.advertise. The other members probe it there while the daemon restarts. If it does not answer, a slow restart moves
+// the addresses.
+func (d *doctor) examineAdvertisedAddr(ctx context.Context) []Finding {
 	node := d.Config.Node
 	switch own := network.IsOwn(node.Advertise.Addr()); {
-	case d.Config.RestartGrace == 0, !own && node.Listen.Addr() == node.Advertise.Addr(): // d.ports says so
+	case d.Config.RestartGrace == 0:
 		return nil
+	case !own && node.Listen.Addr() == node.Advertise.Addr():
+		return nil // examinePorts reports the missing address.
 	case !own:
-		return []Finding{warning("arrival", "unless a router translates it, set node.advertise to an address that this shows: ip address",
+		return []Finding{newWarning("arrival", "unless a router translates it, set node.advertise to an address that this shows: ip address",
 			"node.advertise %s is on no interface of this machine", node.Advertise.Addr())}
 	}
 	var found []Finding
 	for _, port := range d.Config.Ports {
-		if at := netip.AddrPortFrom(d.Config.Node.Advertise.Addr(), port).String(); !accepts(ctx, at) && d.serves() {
-			found = append(found, warning("arrival", d.listen(at),
-				"%s does not listen at %s, where the other members check it while the daemon restarts", d.balancer(), at))
+		if at := netip.AddrPortFrom(d.Config.Node.Advertise.Addr(), port).String(); !canConnect(ctx, at) && d.passesAnyCheck() {
+			found = append(found, newWarning("arrival", d.listenRemedy(at),
+				"%s does not listen at %s, where the other members check it while the daemon restarts", d.describeBalancer(), at))
 		}
 	}
 	return found
 }
 
-// certificate examines the certificate that clients get.
-func (d *doctor) certificate(ctx context.Context) []Finding {
+// examineCertificates examines the certificates that clients get from this machine.
+func (d *doctor) examineCertificates(ctx context.Context) []Finding {
 	const check = "certificate"
 	err := hostcheck.CheckCertificates(ctx, d.Config, d.AsRoot.Sites)
 	if err == nil {
@@ -132,40 +139,43 @@ func (d *doctor) certificate(ctx context.Context) []Finding {
 	if err == nil {
 		return nil
 	}
-	f := wrong(check, err, "")
+	f := newProblemFromError(check, err, "")
 	if !errors.Is(err, hostcheck.ErrExpired) {
 		f.State = Warning
 	}
 	return []Finding{f}
 }
 
-// serves reports whether any check of this node's service has passed.
-func (d *doctor) serves() bool {
-	return slices.ContainsFunc(d.checkup().found, func(f Finding) bool { return f.State == OK })
+// passesAnyCheck reports whether at least one health check of this node has passed.
+func (d *doctor) passesAnyCheck() bool {
+	return slices.ContainsFunc(d.healthResults().found, func(f Finding) bool { return f.State == OK })
 }
 
-// balancer returns how to call the load balancer on this machine.
-func (d *doctor) balancer() string {
+// describeBalancer returns what the findings call the load balancer on this machine.
+func (d *doctor) describeBalancer() string {
 	if slices.ContainsFunc(d.Config.Checks, func(c config.Check) bool { return c.HAProxy != nil }) {
 		return "HAProxy"
 	}
 	return "the load balancer"
 }
 
-// listen returns what to do if the load balancer does not listen there. The port may be that of a check alone.
-func (d *doctor) listen(at string) string {
-	remedy := bind(at)
-	if d.balancer() != "HAProxy" {
+// listenRemedy returns what to do if the load balancer does not listen at the address at. The remedy also mentions the
+// key ports, because the port may be one that only a health check uses.
+func (d *doctor) listenRemedy(at string) string {
+	remedy := bindRemedy(at)
+	if d.describeBalancer() != "HAProxy" {
 		remedy = "make it listen there too"
 	}
 	return remedy + "; or, if clients use other ports, set those in " + d.Path + ", such as ports: [80, 443]"
 }
 
-func bind(at string) string {
+// bindRemedy returns the remedy that makes HAProxy listen at the address at.
+func bindRemedy(at string) string {
 	return fmt.Sprintf("add \"bind %s\" to the frontend in haproxy.cfg, then: systemctl reload haproxy", at)
 }
 
-func accepts(ctx context.Context, address string) bool {
+// canConnect reports whether a TCP connection to address succeeds within a second.
+func canConnect(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return network.Connect(ctx, address) == nil

@@ -46,9 +46,9 @@ func arrivalDoctor(t *testing.T, droplet dotest.Droplet, members ...view.Member)
 			FloatingIPs: []netip.Addr{netip.MustParseAddr("203.0.113.10")}, Ports: []uint16{at.Port()}, RestartGrace: 10 * time.Second,
 			Provider: config.Provider{Kind: "digitalocean", Cloud: &config.Cloud{}}, Checks: []config.Check{{HAProxy: &config.HAProxyCheck{}}},
 		}},
-		status:   func() (view.Status, error) { return view.Status{Members: members}, nil },
-		provider: func() (assigner.Provider, error) { return provider, nil },
-		checkup:  func() checkResults { return checkResults{found: []Finding{fine("check haproxy", "")}} },
+		status:        func() (view.Status, error) { return view.Status{Members: members}, nil },
+		provider:      func() (assigner.Provider, error) { return provider, nil },
+		healthResults: func() checkResults { return checkResults{found: []Finding{newOK("check haproxy", "")}} },
 	}
 	d.installation = d.findInstallation
 	return d
@@ -56,7 +56,7 @@ func arrivalDoctor(t *testing.T, droplet dotest.Droplet, members ...view.Member)
 
 func (d *doctor) wantArrival(t *testing.T, want ...string) {
 	t.Helper()
-	found := d.arrival(t.Context())
+	found := d.examineListeners(t.Context())
 	for i, f := range found {
 		if line := string(f.State) + " " + f.Found; i >= len(want) || !strings.Contains(line, want[i]) {
 			t.Errorf("finding %d: %s", i+1, line)
@@ -83,7 +83,7 @@ func TestArrivalPorts(t *testing.T) {
 	d.Config.RestartGrace = 0
 	d.wantArrival(t, "ok HAProxy listens at 127.0.0.1:")
 	d.Config.RestartGrace, d.Config.Ports = time.Second, []uint16{closed}
-	d.checkup = func() checkResults { return checkResults{found: []Finding{problem("check haproxy", "", "gone")}} }
+	d.healthResults = func() checkResults { return checkResults{found: []Finding{newProblem("check haproxy", "", "gone")}} }
 	d.wantArrival(t, "skipped HAProxy does not pass its check")
 }
 
@@ -97,12 +97,12 @@ func TestArrivalOfTheMonitor(t *testing.T) {
 		"disabled":                       "warning HAProxy serves no clients: in ",
 	} {
 		pid, stop := startHAProxy(t, fmt.Sprintf("%s:%d", bind, d.Config.Ports[0]), "listen site", fmt.Sprintf("%s:%d", bind, site), line)
-		d.checkup = func() checkResults { return checkResults{found: []Finding{fine("check haproxy", "")}, process: pid} }
+		d.healthResults = func() checkResults { return checkResults{found: []Finding{newOK("check haproxy", "")}, process: pid} }
 		d.wantArrival(t, want)
 		stop()
 	}
 	pid, _ := startHAProxy(t, fmt.Sprintf("%s:%d", bind, d.Config.Ports[0]), "http-request return status 200")
-	d.checkup = func() checkResults { return checkResults{found: []Finding{fine("check haproxy", "")}, process: pid} }
+	d.healthResults = func() checkResults { return checkResults{found: []Finding{newOK("check haproxy", "")}, process: pid} }
 	d.wantArrival(t)
 }
 
@@ -121,7 +121,7 @@ func TestArrivalOfOtherBalancers(t *testing.T) {
 	d.Config.Ports = []uint16{closed}
 	d.wantArrival(t, "problem the load balancer does not listen at "+at+"packets to",
 		"warning the load balancer does not listen at "+at+"the other members")
-	if found := d.arrival(t.Context()); !strings.Contains(found[0].Remedy, "make it listen there too; or, if clients use other ports") {
+	if found := d.examineListeners(t.Context()); !strings.Contains(found[0].Remedy, "make it listen there too; or, if clients use other ports") {
 		t.Errorf("remedy %q", found[0].Remedy)
 	}
 	d.Config.Ports = nil
@@ -136,12 +136,12 @@ func TestWrongPrivateAddress(t *testing.T) {
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	d.Config.Node.Advertise = netip.MustParseAddrPort("192.0.2.1:7400")
-	found := d.restart(cancelled)
+	found := d.examineAdvertisedAddr(cancelled)
 	if len(found) != 1 || strings.Contains(found[0].Remedy, "bind") || !strings.Contains(found[0].Remedy, "set node.advertise to") {
 		t.Errorf("%+v", found)
 	}
 	d.Config.Node.Listen = d.Config.Node.Advertise // the daemon cannot start, and the doctor says so elsewhere
-	if found := d.restart(cancelled); len(found) > 0 {
+	if found := d.examineAdvertisedAddr(cancelled); len(found) > 0 {
 		t.Errorf("%+v", found)
 	}
 }

@@ -28,7 +28,7 @@ func TestDoctorSaysWhichProbesWork(t *testing.T) {
 			})
 		}
 		change(&s)
-		found := describeProbes(s)
+		found := examineProbes(s)
 		if len(found) != 1 {
 			t.Errorf("%s: got %+v", want, found)
 			continue

@@ -16,8 +16,9 @@ var (
 	escaped    = regexp.MustCompile(`\\(.)`)
 )
 
-// UseDaemonProxy replaces the proxy variables of this process, such as those of root's shell, by the daemon's, if the configuration
-// is that of the service. Call it before the first request: net/http reads them only once.
+// UseDaemonProxy replaces the proxy variables of this process, which come from root's shell, with those of the daemon's
+// service. It does nothing unless configPath is the service's configuration. Call it before the first request, because
+// net/http reads the variables only once.
 func UseDaemonProxy(ctx context.Context, configPath string) {
 	if configPath != config.DefaultPath {
 		return
@@ -25,7 +26,7 @@ func UseDaemonProxy(ctx context.Context, configPath string) {
 	ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
 	defer cancel()
 	out, err := program.Run(ctx, []string{"systemctl", "show", "--property=LoadState,Environment", "buoy"}, nil)
-	if err != nil || !strings.Contains(out.Stdout, "LoadState=loaded") { // no such service
+	if err != nil || !strings.Contains(out.Stdout, "LoadState=loaded") { // The service is not installed.
 		return
 	}
 	_, environment, _ := strings.Cut("\n"+out.Stdout, "\nEnvironment=")
@@ -36,6 +37,6 @@ func UseDaemonProxy(ctx context.Context, configPath string) {
 		variables[name] = escaped.ReplaceAllString(value, "$1")
 	}
 	for _, name := range []string{"HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY", "https_proxy", "http_proxy", "no_proxy"} {
-		_ = os.Setenv(name, variables[name]) // fails only for names that are none
+		_ = os.Setenv(name, variables[name]) // Setenv fails only for invalid names.
 	}
 }

@@ -119,7 +119,7 @@ func TestRemedies(t *testing.T) {
 			}})
 			d.root = t.TempDir()
 			test.cause(d)
-			all := d.examinations()
+			all := d.listExaminations()
 			i := slices.IndexFunc(all, func(e examination) bool { return e.name == test.examination })
 			found := slices.DeleteFunc(all[i].run(t.Context()), func(f Finding) bool { return f.State == OK || f.State == Skipped })
 			if len(found) != 1 || found[0].Found != test.found || found[0].Remedy != test.remedy {

@@ -14,9 +14,10 @@ import (
 
 // AsRoot is what the doctor finds out before it becomes the daemon's user, because only root can.
 type AsRoot struct {
-	// Sites are the names in HAProxy's certificates, from [hostcheck.Named].
+	// Sites are the names in HAProxy's certificates, from [hostcheck.FindSiteNames].
 	Sites map[string]string
-	// HAProxy is the one that the checks ask, with a file that the daemon's user may be unable to read; nil if none was found.
+	// HAProxy is the process that the health checks query, or nil if it was not found. The daemon's user may be unable to
+	// read its configuration.
 	HAProxy *haproxycfg.Running
 	// Validated says that HAProxy has tested its files. Invalid is why it would not start with them.
 	Validated bool
@@ -34,12 +35,13 @@ func ExamineAsRoot(ctx context.Context, cfg *config.Config) AsRoot {
 	}
 	err := found.HAProxy.Validate(ctx)
 	if ctx.Err() == nil && !errors.Is(err, haproxycfg.ErrNotRoots) {
-		found.Validated, found.Invalid = true, err
+		found.Validated = true
+		found.Invalid = err
 	}
 	return found
 }
 
-// findHAProxy returns the HAProxy whose stats socket a check names; nil if none answers there.
+// findHAProxy returns the HAProxy whose stats socket a health check names, or nil if no HAProxy answers there.
 func findHAProxy(ctx context.Context, cfg *config.Config) *haproxycfg.Running {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

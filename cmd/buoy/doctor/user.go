@@ -11,13 +11,13 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 )
 
-// serviceUser is the user of examples/buoy.sysusers.
+// serviceUser is the user that examples/buoy.sysusers creates.
 const serviceUser = "buoy"
 
 // BecomeDaemonUser changes the user and the groups of this process to the daemon's, so that it has the same rights, and returns
 // the user's name. Only root may do that.
 func BecomeDaemonUser(configPath, dataDir string) (name string, err error) {
-	u, err := daemonUser(configPath, dataDir)
+	u, err := findDaemonUser(configPath, dataDir)
 	if err != nil {
 		return "", fmt.Errorf("find the daemon's user: %w", err)
 	}
@@ -27,7 +27,7 @@ func BecomeDaemonUser(configPath, dataDir string) (name string, err error) {
 	case os.Geteuid() != 0:
 		return "", fmt.Errorf("the daemon runs as %s: run sudo buoy doctor", u.Username)
 	}
-	c, err := credential(u)
+	c, err := lookupCredential(u)
 	if err != nil {
 		return "", err
 	}
@@ -42,9 +42,9 @@ func BecomeDaemonUser(configPath, dataDir string) (name string, err error) {
 	return u.Username, nil
 }
 
-// daemonUser returns the user of the shipped service if the configuration is the service's. Otherwise it returns the
+// findDaemonUser returns the user of the shipped service if the configuration is the service's. Otherwise it returns the
 // owner of the data directory or, before the first start, the current user.
-func daemonUser(configPath, dataDir string) (*user.User, error) {
+func findDaemonUser(configPath, dataDir string) (*user.User, error) {
 	if u, err := user.Lookup(serviceUser); err == nil && configPath == config.DefaultPath {
 		return u, nil
 	}
@@ -55,7 +55,7 @@ func daemonUser(configPath, dataDir string) (*user.User, error) {
 		}
 	}
 	u, err := user.LookupId(id)
-	if is[user.UnknownUserIdError](err) { // as in containers
+	if isError[user.UnknownUserIdError](err) { // In a container, the ID often has no name.
 		return &user.User{Uid: id, Gid: id, Username: "#" + id}, nil
 	}
 	return u, err
@@ -67,15 +67,17 @@ func Credential(name string) (*syscall.Credential, error) {
 	if err != nil {
 		return nil, err
 	}
-	return credential(u)
+	return lookupCredential(u)
 }
 
-func credential(u *user.User) (*syscall.Credential, error) {
+// lookupCredential returns the numeric IDs of u and of its groups.
+func lookupCredential(u *user.User) (*syscall.Credential, error) {
 	ids, err := u.GroupIds()
 	var numbers []uint32
 	for _, text := range append([]string{u.Uid, u.Gid}, ids...) {
-		n, wrong := strconv.ParseUint(text, 10, 32)
-		numbers, err = append(numbers, uint32(n)), errors.Join(err, wrong)
+		n, parseErr := strconv.ParseUint(text, 10, 32)
+		numbers = append(numbers, uint32(n))
+		err = errors.Join(err, parseErr)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the groups of %s: %w", u.Username, err)
