@@ -13,26 +13,27 @@ import (
 )
 
 const (
-	// bridgeWait is how long a fault of the balancer may wait until the bridge serves its clients. A busy machine needs
-	// that long.
-	bridgeWait  = 500 * time.Millisecond
-	bridgePause = 2 * time.Millisecond
-	// bridgeMemory is how long a bridge that was ready is expected to serve.
-	bridgeMemory = 10 * time.Second
+	// bridgeServeTimeout is how long the report of a balancer's fault waits for the bridge to serve the clients. On a busy
+	// machine the bridge needs that long.
+	bridgeServeTimeout = 500 * time.Millisecond
+	// bridgePollInterval is how often the bridge's state is read during that wait.
+	bridgePollInterval = 2 * time.Millisecond
+	// bridgeReadyWindow is how long after it was last ready the bridge is still expected to serve.
+	bridgeReadyWindow = 10 * time.Second
 )
 
-// bridge is what `buoy bridge` on this machine reports. It is safe for concurrent use.
-type bridge struct {
-	mu    sync.Mutex
-	last  *fsm.Bridge // nil: none runs
-	ready time.Time   // when it last was
+// bridgeState holds what `buoy bridge` on this machine has reported. It is safe for concurrent use.
+type bridgeState struct {
+	mu      sync.Mutex
+	last    *fsm.Bridge // the newest report; nil if no bridge runs
+	readyAt time.Time   // when the bridge last reported that it was ready
 
-	worked     bool   // it has been ready at some time, perhaps under an earlier daemon
-	markWorked func() // stores that
+	worked     bool   // the bridge has been ready at some time, perhaps under an earlier daemon
+	markWorked func() // records in the data directory that the bridge has worked
 }
 
-// remember makes b keep in dir that the bridge has worked.
-func (b *bridge) remember(dir *datadir.Dir, log hclog.Logger) {
+// persistIn reads from dir whether the bridge has ever worked, and makes b record there when the bridge first works.
+func (b *bridgeState) persistIn(dir *datadir.Dir, log hclog.Logger) {
 	b.worked = dir.BridgeHasWorked()
 	b.markWorked = func() {
 		if err := dir.MarkBridgeWorked(); err != nil {
@@ -41,8 +42,8 @@ func (b *bridge) remember(dir *datadir.Dir, log hclog.Logger) {
 	}
 }
 
-// addHistory sets r.HasWorked, and records if r is the first report of a bridge that is ready.
-func (b *bridge) addHistory(r *fsm.Bridge) {
+// fillHasWorked sets r.HasWorked. If r is the first report of a ready bridge, it records that fact in the data directory.
+func (b *bridgeState) fillHasWorked(r *fsm.Bridge) {
 	b.mu.Lock()
 	first := r.Ready && !b.worked
 	b.worked = b.worked || r.Ready
@@ -54,40 +55,45 @@ func (b *bridge) addHistory(r *fsm.Bridge) {
 }
 
 // hasWorked reports whether the bridge has ever been ready.
-func (b *bridge) hasWorked() bool {
+func (b *bridgeState) hasWorked() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.worked
 }
 
-// set stores a report; nil if the bridge has ended.
-func (b *bridge) set(r *fsm.Bridge) {
+// setReport stores the bridge's newest report. r is nil if the bridge has ended.
+func (b *bridgeState) setReport(r *fsm.Bridge) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.last = r; r != nil && r.Ready {
-		b.ready = time.Now()
+	b.last = r
+	if r != nil && r.Ready {
+		b.readyAt = time.Now()
 	}
 }
 
-// get returns the last report; nil if no bridge runs.
-func (b *bridge) get() *fsm.Bridge {
+// lastReport returns the bridge's newest report, or nil if no bridge runs.
+func (b *bridgeState) lastReport() *fsm.Bridge {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.last
 }
 
-// await waits until the bridge serves the clients of a balancer that has just failed, so that the leader learns both at
-// once. It does not wait for a bridge that was not ready lately, has no target or has ended.
-func (b *bridge) await(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, bridgeWait)
+// waitUntilServing waits until the bridge serves the clients of a balancer that has just failed, so that the leader
+// learns of the fault and of the bridge together. It does not wait for a bridge that was not ready recently, has no
+// target or has ended.
+func (b *bridgeState) waitUntilServing(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, bridgeServeTimeout)
 	defer cancel()
-	for b.expected() && clock.Sleep(ctx, bridgePause) == nil {
+	for b.isAboutToServe() {
+		if clock.Sleep(ctx, bridgePollInterval) != nil {
+			return
+		}
 	}
 }
 
-// expected reports whether the bridge does not serve clients yet, but probably will.
-func (b *bridge) expected() bool {
+// isAboutToServe reports whether the bridge does not serve clients yet, but probably will.
+func (b *bridgeState) isAboutToServe() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.last != nil && !b.last.Serving && b.last.Target != "" && time.Since(b.ready) < bridgeMemory
+	return b.last != nil && !b.last.Serving && b.last.Target != "" && time.Since(b.readyAt) < bridgeReadyWindow
 }

@@ -20,7 +20,7 @@ func TestAwaitBridge(t *testing.T) {
 	}{
 		"it serves a moment later":         {[]*fsm.Bridge{ready}, serving, proof},
 		"it was ready a moment ago":        {[]*fsm.Bridge{ready, busy}, serving, proof},
-		"it never serves":                  {[]*fsm.Bridge{ready}, ready, bridgeWait},
+		"it never serves":                  {[]*fsm.Bridge{ready}, ready, bridgeServeTimeout},
 		"no target answers any more":       {[]*fsm.Bridge{ready, {}}, serving, 0},
 		"its targets vanish meanwhile":     {[]*fsm.Bridge{ready}, &fsm.Bridge{}, proof},
 		"it ends meanwhile":                {[]*fsm.Bridge{ready}, nil, proof},
@@ -32,17 +32,17 @@ func TestAwaitBridge(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var b bridge
+				var b bridgeState
 				for i, r := range tc.before {
 					if i > 0 {
 						time.Sleep(time.Second)
 					}
-					b.set(r)
+					b.setReport(r)
 				}
 				began := time.Now()
-				time.AfterFunc(proof, func() { b.set(tc.after) })
-				b.await(t.Context())
-				if took := time.Since(began); took < tc.want || took > tc.want+bridgePause {
+				time.AfterFunc(proof, func() { b.setReport(tc.after) })
+				b.waitUntilServing(t.Context())
+				if took := time.Since(began); took < tc.want || took > tc.want+bridgePollInterval {
 					t.Errorf("the fault waited for %v, want %v", took, tc.want)
 				}
 				time.Sleep(proof)

@@ -9,9 +9,10 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
+// userKey is the context key for the user ID of a client of the unix socket.
 type userKey struct{}
 
-// withUser is for http.Server.ConnContext: it adds the ID of the user at the other end of a unix socket.
+// withUser adds to ctx the ID of the user at the other end of a unix socket. It is an http.Server.ConnContext.
 func withUser(ctx context.Context, c net.Conn) context.Context {
 	socket, ok := c.(*net.UnixConn)
 	if !ok {
@@ -31,8 +32,9 @@ func withUser(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, userKey{}, int(peer.Uid))
 }
 
-// mayReadSecrets refuses users who administer the node through the socket but cannot read its secrets.
-func mayReadSecrets(ctx context.Context) error {
+// checkMayReadSecrets returns a refusal unless the client is root or the daemon's user. Other users may administer the
+// node through the socket, but must not get its secrets.
+func checkMayReadSecrets(ctx context.Context) error {
 	if user, ok := ctx.Value(userKey{}).(int); !ok || user != 0 && user != os.Geteuid() {
 		return fsm.Refusef("a code gives access to the cluster's secrets, so only root can get one: run \"sudo buoy invite\"")
 	}

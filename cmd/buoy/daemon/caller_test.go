@@ -25,14 +25,14 @@ func TestOnlyWhoReadsSecretsInvites(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	if err := mayReadSecrets(withUser(t.Context(), server)); err != nil {
+	if err := checkMayReadSecrets(withUser(t.Context(), server)); err != nil {
 		t.Errorf("this user: %v", err)
 	}
 	for name, ctx := range map[string]context.Context{
 		"another user":    context.WithValue(t.Context(), userKey{}, os.Geteuid()+1),
 		"an unknown user": t.Context(),
 	} {
-		if _, err := (answers{}).Invite(ctx, true); err == nil {
+		if _, err := (nodeAPI{}).Invite(ctx, true); err == nil {
 			t.Errorf("%s gets a code", name)
 		}
 	}

@@ -11,22 +11,22 @@ import (
 	"github.com/buoy-lb/buoy/internal/api"
 )
 
-// measured counts and times what a Claimer does.
-type measured struct {
+// measuredClaimer is a Claimer that records the outcome and duration of each claim in the metrics.
+type measuredClaimer struct {
 	*assigner.Claimer
 	metrics *api.Metrics
 }
 
-// newClaimer returns a nil interface without a provider.
+// newClaimer returns a Claimer for p that records metrics. It returns a nil interface if p is nil, as on a witness.
 func newClaimer(p assigner.Provider, m *api.Metrics, log hclog.Logger) cluster.Claimer {
 	if p == nil {
 		return nil
 	}
-	return measured{assigner.New(p, log), m}
+	return measuredClaimer{assigner.New(p, log), m}
 }
 
-// renewed returns the function that reports a new token of p; nil if it has none.
-func renewed(p assigner.Provider) func() bool {
+// tokenRenewedFunc returns the function that reports whether p has got a new token, or nil if p has no such function.
+func tokenRenewedFunc(p assigner.Provider) func() bool {
 	if t, ok := p.(interface{ Renewed() bool }); ok {
 		return t.Renewed
 	}
@@ -34,15 +34,15 @@ func renewed(p assigner.Provider) func() bool {
 }
 
 // Ensure makes r.IP point to r.Instance.
-func (c measured) Ensure(ctx context.Context, r assigner.Request) (assigner.Outcome, error) {
+func (c measuredClaimer) Ensure(ctx context.Context, r assigner.Request) (assigner.Outcome, error) {
 	begun := time.Now()
 	out, err := c.Claimer.Ensure(ctx, r)
-	c.metrics.CountClaim(outcomeOf(out, err), time.Since(begun))
+	c.metrics.CountClaim(classifyOutcome(out, err), time.Since(begun))
 	return out, err
 }
 
-// outcomeOf returns the result of Ensure for the metrics.
-func outcomeOf(out assigner.Outcome, err error) api.ClaimOutcome {
+// classifyOutcome returns the result of Ensure as the metrics count it.
+func classifyOutcome(out assigner.Outcome, err error) api.ClaimOutcome {
 	switch {
 	case err == nil && out.Moved:
 		return api.ClaimMoved

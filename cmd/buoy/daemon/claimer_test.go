@@ -25,7 +25,7 @@ func TestOutcomesOfClaims(t *testing.T) {
 		{assigner.Outcome{}, errors.New("of no class"), api.ClaimSharedFault},
 		{assigner.Outcome{}, wrapped(assigner.NoRight), api.ClaimCancelled},
 	} {
-		if got := outcomeOf(tc.out, tc.err); got != tc.want {
+		if got := classifyOutcome(tc.out, tc.err); got != tc.want {
 			t.Errorf("%+v, %v: %s, want %s", tc.out, tc.err, got, tc.want)
 		}
 	}

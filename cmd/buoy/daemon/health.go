@@ -10,27 +10,28 @@ import (
 	"github.com/buoy-lb/buoy/healthcheck"
 )
 
-// healthRefresh is how often the output of the checks is updated while their states do not change.
-const healthRefresh = time.Second
+// healthRefreshInterval is how often the output of the checks is updated while their states do not change.
+const healthRefreshInterval = time.Second
 
-// reportHealth reports every change of a check to the node until ctx ends. A new fault waits for the bridge.
-func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, br *bridge) {
-	tick := time.NewTicker(healthRefresh)
+// reportHealth reports every change of a check to the node until ctx ends. Before it reports a new fault, it waits for
+// the bridge to serve the clients.
+func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, br *bridgeState) {
+	tick := time.NewTicker(healthRefreshInterval)
 	defer tick.Stop()
-	var b balancer
+	var b restartTracker
 	for {
 		statuses := m.Statuses()
-		checks, detect := checksOf(statuses)
-		failed := b.failed
+		checks, detect := convertChecks(statuses)
+		hadFailed := b.failed
 		returning, dead := b.update(ctx, statuses)
-		if b.failed && !failed {
-			br.await(ctx)
-			checks, _ = checksOf(m.Statuses()) // the balancer may be back
+		if b.failed && !hadFailed {
+			br.waitUntilServing(ctx)
+			checks, _ = convertChecks(m.Statuses()) // The balancer may have come back during the wait.
 		}
 		n.SetHealth(checks, returning, cmp.Or(dead, detect))
 		var again <-chan time.Time
 		if returning {
-			again = time.After(askInterval)
+			again = time.After(systemdPollInterval)
 		}
 		select {
 		case <-ctx.Done():
@@ -42,14 +43,15 @@ func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, 
 	}
 }
 
-// site returns what clients use, for the checks of HAProxy.
-func (p *parts) site() healthcheck.Site {
+// currentSite returns the backends, ports and host that clients use, which the checks of HAProxy need.
+func (p *parts) currentSite() healthcheck.Site {
 	ports, host := p.node.Ports()
 	return healthcheck.Site{Demand: p.node.Demand(), Ports: ports, Host: host}
 }
 
-// checksOf converts the statuses for the cluster. detect is how long it took to notice the newest change.
-func checksOf(statuses []healthcheck.Status) (checks []fsm.Check, detect time.Duration) {
+// convertChecks converts the statuses of the health checks to the cluster's type. detect is how long it took to notice
+// the newest change.
+func convertChecks(statuses []healthcheck.Status) (checks []fsm.Check, detect time.Duration) {
 	var newest time.Time
 	for _, s := range statuses {
 		checks = append(checks, fsm.Check{

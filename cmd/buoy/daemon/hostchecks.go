@@ -15,47 +15,51 @@ import (
 )
 
 const (
-	upkeepTimeout = 10 * time.Second
-	// upkeepConfirm is the pause before a second look: one lost packet is no problem.
-	upkeepConfirm = 10 * time.Second
+	// hostCheckTimeout bounds one run of a host check.
+	hostCheckTimeout = 10 * time.Second
+	// hostCheckConfirmDelay is the delay before a second run confirms a finding. A single lost packet must not cause a
+	// warning.
+	hostCheckConfirmDelay = 10 * time.Second
 )
 
-// upkeepCheck repeats a check of this machine.
-type upkeepCheck struct {
+// hostCheck repeats a check of this machine, and holds its confirmed findings.
+type hostCheck struct {
 	run func(context.Context) []view.Finding
-	// interval is the pause after a run that has found nothing. confirm is the pause after any other run, so that a finding
-	// begins and ends soon.
-	interval, confirm time.Duration
+	// interval is the delay after a run that has found nothing.
+	interval time.Duration
+	// confirmDelay is the shorter delay after a run with findings, so that a warning appears and disappears soon.
+	confirmDelay time.Duration
 
-	found atomic.Pointer[[]view.Finding] // what two runs in a row have found; nil before that
+	// confirmed holds what two runs in a row have found. It is nil until the first run has ended.
+	confirmed atomic.Pointer[[]view.Finding]
 }
 
-// newUpkeep returns the checks of this machine. current returns the configuration in use.
-func newUpkeep(current func() *config.Config) (all []*upkeepCheck) {
+// newHostChecks returns the checks of this machine. current returns the configuration in use.
+func newHostChecks(current func() *config.Config) (all []*hostCheck) {
 	for _, check := range hostcheck.Checks(current()) {
 		run := func(ctx context.Context) []view.Finding { return check.Findings(ctx, current()) }
-		all = append(all, &upkeepCheck{run: run, interval: hostcheck.Interval, confirm: upkeepConfirm})
+		all = append(all, &hostCheck{run: run, interval: hostcheck.Interval, confirmDelay: hostCheckConfirmDelay})
 	}
 	return all
 }
 
-// upkeepWarnings returns what the last checks have found.
-func upkeepWarnings(all []*upkeepCheck) (warnings []view.Finding) {
+// collectHostFindings returns the confirmed findings of all host checks.
+func collectHostFindings(all []*hostCheck) (warnings []view.Finding) {
 	for _, c := range all {
-		warnings = append(warnings, c.findings()...)
+		warnings = append(warnings, c.confirmedFindings()...)
 	}
 	return warnings
 }
 
-func (c *upkeepCheck) findings() []view.Finding {
-	if found := c.found.Load(); found != nil {
+func (c *hostCheck) confirmedFindings() []view.Finding {
+	if found := c.confirmed.Load(); found != nil {
 		return *found
 	}
 	return nil
 }
 
-// repeat runs the check again and again until ctx ends.
-func (c *upkeepCheck) repeat(ctx context.Context, log hclog.Logger) {
+// runPeriodically repeats the check until ctx ends. A finding counts only when two runs in a row have it.
+func (c *hostCheck) runPeriodically(ctx context.Context, log hclog.Logger) {
 	var previous []view.Finding
 	for {
 		current := c.runOnce(ctx)
@@ -63,21 +67,21 @@ func (c *upkeepCheck) repeat(ctx context.Context, log hclog.Logger) {
 			return
 		}
 		confirmed := slices.DeleteFunc(slices.Clone(current), func(f view.Finding) bool { return !hasCode(previous, f.Code) })
-		logChanges(log, c.findings(), confirmed)
-		c.found.Store(&confirmed)
+		logFindingChanges(log, c.confirmedFindings(), confirmed)
+		c.confirmed.Store(&confirmed)
 		previous = current
-		pause := c.interval
+		delay := c.interval
 		if len(current) > 0 {
-			pause = c.confirm
+			delay = c.confirmDelay
 		}
-		if clock.Sleep(ctx, pause) != nil {
+		if clock.Sleep(ctx, delay) != nil {
 			return
 		}
 	}
 }
 
-func (c *upkeepCheck) runOnce(ctx context.Context) []view.Finding {
-	ctx, cancel := context.WithTimeout(ctx, upkeepTimeout)
+func (c *hostCheck) runOnce(ctx context.Context) []view.Finding {
+	ctx, cancel := context.WithTimeout(ctx, hostCheckTimeout)
 	defer cancel()
 	return c.run(ctx)
 }
@@ -86,8 +90,8 @@ func hasCode(found []view.Finding, code view.Code) bool {
 	return slices.ContainsFunc(found, func(f view.Finding) bool { return f.Code == code })
 }
 
-// logChanges logs each finding that has begun or ended.
-func logChanges(log hclog.Logger, before, now []view.Finding) {
+// logFindingChanges logs each finding that has appeared or disappeared.
+func logFindingChanges(log hclog.Logger, before, now []view.Finding) {
 	for _, f := range now {
 		if !hasCode(before, f.Code) {
 			log.Warn("this machine needs attention", "check", f.Code, "error", f.Text)

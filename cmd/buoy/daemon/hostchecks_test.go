@@ -19,19 +19,19 @@ func TestUpkeep(t *testing.T) {
 		full := []view.Finding{view.Warning(view.Disk, "lb1: the disk is full", "free space")}
 		results := [][]view.Finding{full, nil, full, full, full, nil}
 		var runs atomic.Int32
-		c := &upkeepCheck{interval: time.Hour, confirm: time.Second, run: func(context.Context) []view.Finding {
+		c := &hostCheck{interval: time.Hour, confirmDelay: time.Second, run: func(context.Context) []view.Finding {
 			return results[min(int(runs.Add(1)), len(results))-1]
 		}}
-		go c.repeat(t.Context(), hclog.NewNullLogger())
+		go c.runPeriodically(t.Context(), hclog.NewNullLogger())
 		for i, want := range [][]view.Finding{nil, nil, nil, full, full, nil} {
 			synctest.Wait()
-			if warnings := upkeepWarnings([]*upkeepCheck{c}); int(runs.Load()) != i+1 || !slices.Equal(warnings, want) {
+			if warnings := collectHostFindings([]*hostCheck{c}); int(runs.Load()) != i+1 || !slices.Equal(warnings, want) {
 				t.Errorf("after %d runs, the last of which returned %v: %+v", runs.Load(), results[i], warnings)
 			}
 			if results[i] == nil {
 				time.Sleep(c.interval)
 			} else {
-				time.Sleep(c.confirm)
+				time.Sleep(c.confirmDelay)
 			}
 		}
 	})

@@ -18,26 +18,27 @@ import (
 
 const (
 	installationInterval = 20 * time.Second
-	// installationConfirm outlasts a reload of HAProxy, and the time that the bridge needs to connect to a new daemon.
-	installationConfirm = 3 * time.Second
-	// largestHAProxyFile limits the memory and the time that the daemon spends on haproxy.cfg. The doctor reads larger files.
-	largestHAProxyFile = 1 << 20
+	// installationConfirmDelay is longer than a reload of HAProxy, and than the bridge needs to connect to a new daemon.
+	installationConfirmDelay = 3 * time.Second
+	// maxHAProxyFileSize limits the memory and the time that the daemon spends on haproxy.cfg. The doctor reads larger files.
+	maxHAProxyFileSize = 1 << 20
 )
 
-// installationWatcher finds out whether this balancer is still as `buoy setup` has left it. One goroutine uses it.
+// installationWatcher finds out whether this balancer is still as `buoy setup` has left it. It is not safe for concurrent
+// use.
 type installationWatcher struct {
 	config func() *config.Config
 	status func(context.Context) view.Status // the leader's view, if it answers
 	checks func() []healthcheck.Status
-	bridge *bridge
+	bridge *bridgeState
 
-	arrival []netip.Addr // of each floating IP; nil until the metadata service has answered
-	seen    []netip.Addr // the arrival addresses that this machine has had
+	localAddrs []netip.Addr // the local address of each floating IP; nil until the metadata service has answered
+	seen       []netip.Addr // the local addresses that have been on an interface of this machine
 }
 
-// newInstallationCheck returns the check that repeats the watcher's work.
-func newInstallationCheck(w *installationWatcher) *upkeepCheck {
-	return &upkeepCheck{run: w.findFaults, interval: installationInterval, confirm: installationConfirm}
+// newInstallationCheck returns the host check that runs w periodically.
+func newInstallationCheck(w *installationWatcher) *hostCheck {
+	return &hostCheck{run: w.findFaults, interval: installationInterval, confirmDelay: installationConfirmDelay}
 }
 
 // findFaults returns what is wrong with the installation now.
@@ -46,33 +47,34 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	if _, isMember := status.Own(); !isMember || cfg.Node.Role == config.RoleWitness {
 		return status.UnreachedLeader()
 	}
-	if w.arrival == nil {
-		if arrival, err := wiring.LocalAddrs(ctx, cfg); err == nil {
-			w.arrival = arrival
+	if w.localAddrs == nil {
+		if localAddrs, err := wiring.LocalAddrs(ctx, cfg); err == nil {
+			w.localAddrs = localAddrs
 		}
 	}
-	process, cause := describeHAProxy(w.checks())
+	process, cause := findHAProxyState(w.checks())
 	in := hostcheck.Installation{
-		Config: cfg, LocalAddrs: w.arrival, HAProxy: readHAProxy(process), Cause: cause,
+		Config: cfg, LocalAddrs: w.localAddrs, HAProxy: readHAProxy(process), Cause: cause,
 		Balancers: hostcheck.Balancers(status), BridgeInUse: status.BridgeInUse(),
 	}
-	found := slices.Concat(w.findMissingAddresses(cfg), in.CompareWithCheck(), status.UnreachedLeader())
+	found := slices.Concat(w.trackLocalAddrs(cfg), in.CompareWithCheck(), status.UnreachedLeader())
 	if plan, known := in.PlanBridge(); known {
 		found = append(found, in.JudgeBridge(plan)...)
 	}
-	if w.bridge.get() == nil && (in.BridgeInUse || w.bridge.hasWorked()) && hostcheck.UnitEnabled("", "buoy-bridge.service") {
+	if w.bridge.lastReport() == nil && (in.BridgeInUse || w.bridge.hasWorked()) && hostcheck.UnitEnabled("", "buoy-bridge.service") {
 		found = append(found, hostcheck.StoppedBridge(cfg.Node.ID))
 	}
 	return found
 }
 
-// findMissingAddresses returns a finding for each arrival address that this machine has lost, or that its unit should have
-// added. Any other address may be translated on its way here.
-func (w *installationWatcher) findMissingAddresses(cfg *config.Config) (found []view.Finding) {
+// trackLocalAddrs records which local addresses this machine has. It returns a finding for each address that the machine
+// has lost, or that its systemd unit should have added. Other missing addresses are no fault, because NAT may translate
+// them.
+func (w *installationWatcher) trackLocalAddrs(cfg *config.Config) (found []view.Finding) {
 	if cfg.Provider.Cloud == nil {
 		return nil // Only the holder has the address.
 	}
-	for i, local := range w.arrival {
+	for i, local := range w.localAddrs {
 		ip, wasHere := cfg.FloatingIPs[i], slices.Contains(w.seen, local)
 		switch isHere := network.IsOwn(local); {
 		case isHere && !wasHere:
@@ -84,17 +86,17 @@ func (w *installationWatcher) findMissingAddresses(cfg *config.Config) (found []
 	return found
 }
 
-// readHAProxy returns the HAProxy with this process ID; nil if the daemon cannot read its file, or should not.
+// readHAProxy returns the HAProxy with this process ID, or nil if its configuration is unreadable or too large.
 func readHAProxy(process int) *haproxycfg.Running {
 	haproxy, err := haproxycfg.Of(process)
-	if err != nil || haproxy.Size() > largestHAProxyFile {
+	if err != nil || haproxy.Size() > maxHAProxyFileSize {
 		return nil
 	}
 	return haproxy
 }
 
-// describeHAProxy returns the ID of HAProxy's process, and why its check fails or warns, as far as the checks know.
-func describeHAProxy(checks []healthcheck.Status) (process int, cause string) {
+// findHAProxyState returns the ID of HAProxy's process, and why its check fails or warns, as far as the checks know.
+func findHAProxyState(checks []healthcheck.Status) (process int, cause string) {
 	for _, c := range checks {
 		process, cause = cmp.Or(process, c.Process), cmp.Or(cause, c.Cause)
 	}

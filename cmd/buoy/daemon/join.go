@@ -13,19 +13,19 @@ import (
 
 // Join makes this node a member of the cluster of the node at address. If the leader cannot reach this node, the refusal says
 // how to open the firewall, which only this machine can know.
-func (a answers) Join(ctx context.Context, address string, replace bool, progress func(string)) error {
+func (a nodeAPI) Join(ctx context.Context, address string, replace bool, progress func(string)) error {
 	err := a.Manager.Join(ctx, address, replace, progress)
 	refusal, ok := errors.AsType[*fsm.RefusedError](err)
 	if !ok || refusal.Kind != fsm.RefusedUnreachable {
 		return err
 	}
 	a.Log.Warn("cannot join", "error", err)
-	own, _ := netip.ParseAddrPort(a.Member.Address) // The configuration has checked it.
+	own, _ := netip.ParseAddrPort(a.Member.Address) // Package config has checked the address.
 	return refuseUnreachable(own, hostcheck.OpenPortRemedy(own))
 }
 
-// refuseUnreachable returns the refusal for a node that the others cannot reach at own. openPort is the remedy for the
-// firewall of this machine; "" if none is known to run.
+// refuseUnreachable returns the refusal for a node that the others cannot reach at own. findFirewallRemedy is the remedy for this
+// machine's firewall, or "" if no firewall is known to run.
 func refuseUnreachable(own netip.AddrPort, openPort string) error {
 	general := fmt.Sprintf("let them connect to %s in the firewalls of this machine and of its network", own)
 	return fsm.Refuse(fsm.RefusedUnreachable, own.String(),

@@ -15,7 +15,7 @@ type journalWriter struct{ io.Writer }
 
 var _ hclog.LevelWriter = journalWriter{}
 
-// ForJournal returns w, which is standard error, or a writer in the journal's format if the journal reads it.
+// ForJournal wraps w, which is standard error, in the journal's format if the journal reads it. Otherwise it returns w.
 func ForJournal(w io.Writer) io.Writer {
 	if read, err := journal.StderrIsJournalStream(); err == nil && read {
 		return journalWriter{w}
@@ -23,12 +23,12 @@ func ForJournal(w io.Writer) io.Writer {
 	return w
 }
 
-// Write writes text without a level, which is the error that ended a command.
+// Write writes text with the priority of an error. The only text without a level is the error that ends a command.
 func (w journalWriter) Write(p []byte) (int, error) { return w.LevelWrite(hclog.Error, p) }
 
 // LevelWrite writes one message. Each of its lines becomes an entry.
 func (w journalWriter) LevelWrite(level hclog.Level, p []byte) (int, error) {
-	priority := journal.PriInfo
+	var priority journal.Priority
 	switch level {
 	case hclog.Error:
 		priority = journal.PriErr
@@ -37,6 +37,7 @@ func (w journalWriter) LevelWrite(level hclog.Level, p []byte) (int, error) {
 	case hclog.Debug, hclog.Trace:
 		priority = journal.PriDebug
 	default:
+		priority = journal.PriInfo
 	}
 	var entries bytes.Buffer
 	for line := range bytes.Lines(p) {

@@ -12,20 +12,20 @@ import (
 )
 
 const (
-	logQueueSize = 4 << 20 // bytes
-	// logQueueWait is the longest wait for the queue when the process exits.
-	logQueueWait = time.Second
+	maxLogQueueSize = 4 << 20 // bytes
+	// logFlushTimeout is the longest wait for the queue to empty when the process exits.
+	logFlushTimeout = time.Second
 )
 
-// LogQueue writes to standard error without delaying the daemon, even if nothing reads there. It drops whole entries
-// that do not fit, and counts them.
+// LogQueue writes to standard error without delaying the daemon, even if nothing reads the output. When the queue is
+// full, it drops whole entries and counts their lines.
 type LogQueue struct {
 	out io.Writer
 
 	mu      sync.Mutex
 	entries [][]byte
-	size    int // of the entries, in bytes
-	lost    int // lines
+	size    int // the total size of the entries, in bytes
+	lost    int // the number of lines that were dropped or could not be written
 	ended   bool
 	changed *sync.Cond
 	written chan struct{} // closed when the queue has ended and is empty
@@ -35,25 +35,26 @@ type LogQueue struct {
 func NewLogQueue(out io.Writer) *LogQueue {
 	q := &LogQueue{out: out, written: make(chan struct{})}
 	q.changed = sync.NewCond(&q.mu)
-	go q.run()
+	go q.writeEntries()
 	return q
 }
 
-// Write never fails and never blocks.
+// Write queues a copy of p. It never fails and never blocks.
 func (q *LogQueue) Write(p []byte) (int, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.ended || q.size+len(p) > logQueueSize {
+	if q.ended || q.size+len(p) > maxLogQueueSize {
 		q.lost += bytes.Count(p, []byte("\n"))
 		return len(p), nil
 	}
-	q.entries, q.size = append(q.entries, bytes.Clone(p)), q.size+len(p)
+	q.entries = append(q.entries, bytes.Clone(p))
+	q.size += len(p)
 	q.changed.Signal()
 	return len(p), nil
 }
 
-// run writes the entries until Close.
-func (q *LogQueue) run() {
+// writeEntries writes the queued entries until the queue is closed and empty.
+func (q *LogQueue) writeEntries() {
 	defer close(q.written)
 	for {
 		q.mu.Lock()
@@ -67,16 +68,17 @@ func (q *LogQueue) run() {
 		entry := q.entries[0]
 		q.entries = q.entries[1:]
 		q.mu.Unlock()
-		err := deliver(q.out, entry)
+		err := writeEntry(q.out, entry)
 		q.mu.Lock()
-		if q.size -= len(entry); err != nil {
+		q.size -= len(entry)
+		if err != nil {
 			q.lost += bytes.Count(entry, []byte("\n"))
 		}
 		q.mu.Unlock()
 	}
 }
 
-// Close accepts no more entries, and waits until all are written, or for logQueueWait.
+// Close stops accepting entries, and waits at most logFlushTimeout until all are written.
 func (q *LogQueue) Close() {
 	q.mu.Lock()
 	q.ended = true
@@ -84,7 +86,7 @@ func (q *LogQueue) Close() {
 	q.mu.Unlock()
 	select {
 	case <-q.written:
-	case <-time.After(logQueueWait):
+	case <-time.After(logFlushTimeout):
 	}
 }
 
@@ -95,15 +97,15 @@ func (q *LogQueue) lostLines() int {
 	return q.lost
 }
 
-// deliver writes an entry. If the journal was restarted, standard error stays closed, and deliver sends the lines to
-// the journal's own socket.
-func deliver(out io.Writer, entry []byte) error {
+// writeEntry writes an entry to out. After a restart of the journal, standard error stays closed, so writeEntry then
+// sends the lines to the journal's own socket.
+func writeEntry(out io.Writer, entry []byte) error {
 	_, err := out.Write(entry)
 	if !errors.Is(err, syscall.EPIPE) || !bytes.HasPrefix(entry, []byte("<")) {
 		return err
 	}
 	for line := range bytes.Lines(entry) {
-		// The format of journalWriter: <PRIORITY>TEXT.
+		// Each line has the format of journalWriter: <PRIORITY>TEXT.
 		text := string(bytes.TrimSpace(line[len("<0>"):]))
 		priority := journal.Priority(line[1] - '0')
 		if err := journal.Send(text, priority, map[string]string{"SYSLOG_IDENTIFIER": "buoy"}); err != nil {

@@ -29,7 +29,7 @@ func TestUnreadLogDoesNotBlock(t *testing.T) {
 		out := &pipe{open: make(chan struct{})}
 		q := NewLogQueue(out)
 		line := strings.Repeat("x", 1000) + "\n"
-		const lines = 2 * logQueueSize / 1001
+		const lines = 2 * maxLogQueueSize / 1001
 		began := time.Now()
 		for range lines {
 			if n, err := fmt.Fprint(q, line); n != len(line) || err != nil {
@@ -40,8 +40,8 @@ func TestUnreadLogDoesNotBlock(t *testing.T) {
 			t.Errorf("the daemon waited %v", took)
 		}
 		q.Close()
-		if took := time.Since(began); took != logQueueWait {
-			t.Errorf("at its end the daemon waited %v, want %v", took, logQueueWait)
+		if took := time.Since(began); took != logFlushTimeout {
+			t.Errorf("at its end the daemon waited %v, want %v", took, logFlushTimeout)
 		}
 		close(out.open)
 		<-q.written

@@ -10,21 +10,23 @@ import (
 // maxReaders limits the files and the memory that unauthenticated clients of the read-only port can use.
 const maxReaders = 128
 
-// readers are the connections to the read-only port. A new one is always served, because a load balancer takes a holder
-// for dead that does not answer at /master: if there are too many, the one that has been idle for longest is closed.
-type readers struct {
+// readerConns tracks the connections to the read-only port. If there are too many, it closes the connection that has been
+// idle the longest. A new connection is always served, because an external load balancer considers the holder dead if
+// /master does not answer.
+type readerConns struct {
 	mu   sync.Mutex
-	open map[net.Conn]reader
+	open map[net.Conn]readerState
 }
 
-// reader is the state of a connection.
-type reader struct {
-	busy  bool // with a request
-	since time.Time
+// readerState is the state of a connection to the read-only port.
+type readerState struct {
+	busy  bool      // a request is being served
+	since time.Time // when the state last changed
 }
 
-// track is for http.Server.ConnState. The server calls it for a new connection before it accepts the next one.
-func (r *readers) track(c net.Conn, state http.ConnState) {
+// trackConn records the state of c, and closes another connection if c is one too many. It is an http.Server.ConnState,
+// which the server calls for a new connection before it accepts the next.
+func (r *readerConns) trackConn(c net.Conn, state http.ConnState) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	_, known := r.open[c]
@@ -33,22 +35,22 @@ func (r *readers) track(c net.Conn, state http.ConnState) {
 		delete(r.open, c)
 		return
 	case state != http.StateNew && !known:
-		return // it is being closed
+		return // The connection is being closed.
 	case state == http.StateNew && len(r.open) >= maxReaders:
-		oldest := r.oldest()
+		oldest := r.findOldest()
 		_ = oldest.Close()
 		delete(r.open, oldest)
 	}
-	r.open[c] = reader{state == http.StateActive, time.Now()}
+	r.open[c] = readerState{state == http.StateActive, time.Now()}
 }
 
-// oldest returns the connection that has waited for longest for a request or, if all are busy, for the end of one.
-func (r *readers) oldest() (oldest net.Conn) {
-	for c, x := range r.open {
-		y := r.open[oldest]
-		if oldest == nil || x.busy == y.busy && x.since.Before(y.since) || !x.busy && y.busy {
-			oldest = c
+// findOldest returns the connection that has been idle the longest or, if all are busy, that has been busy the longest.
+func (r *readerConns) findOldest() (findOldest net.Conn) {
+	for c, state := range r.open {
+		best := r.open[findOldest]
+		if findOldest == nil || state.busy == best.busy && state.since.Before(best.since) || !state.busy && best.busy {
+			findOldest = c
 		}
 	}
-	return oldest
+	return findOldest
 }

@@ -52,16 +52,16 @@ func TestReadersAreLimited(t *testing.T) {
 
 // TestIdleReadersAreClosed: the one that has been idle for longest makes room.
 func TestIdleReadersAreClosed(t *testing.T) {
-	r := readers{open: map[net.Conn]reader{}}
+	r := readerConns{open: map[net.Conn]readerState{}}
 	var all []net.Conn
 	for range maxReaders + 2 {
 		c, client := net.Pipe()
 		defer client.Close()
 		all = append(all, client)
-		r.track(c, http.StateNew)
-		r.track(c, http.StateActive)
+		r.trackConn(c, http.StateNew)
+		r.trackConn(c, http.StateActive)
 		if len(all) != 2 { // the second one keeps the daemon busy
-			r.track(c, http.StateIdle)
+			r.trackConn(c, http.StateIdle)
 		}
 	}
 	if len(r.open) != maxReaders || !ended(all[0]) || ended(all[1]) || !ended(all[2]) || ended(all[3]) {
@@ -103,11 +103,11 @@ func serveReaders(t *testing.T) server {
 		cfg: &config.Config{Socket: filepath.Join(t.TempDir(), "sock"), HTTP: "127.0.0.1:0"}, log: hclog.NewNullLogger(),
 		metrics: api.NewMetrics("web", "lb1"), servers: []server{{name: "peer API"}},
 	}
-	if err := p.listen(t.Context()); err != nil {
+	if err := p.openListeners(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = p.close() })
-	p.handle(answers{node: &cluster.Node{}})
+	p.newHTTPServers(nodeAPI{node: &cluster.Node{}})
 	public := p.servers[2]
 	if public.http.WriteTimeout == 0 {
 		t.Error("who does not read his answer is waited for for ever")

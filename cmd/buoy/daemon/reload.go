@@ -20,37 +20,39 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// reloader has what a daemon needs for applying a changed configuration.
+// reloader holds what a daemon needs to apply a changed configuration.
 type reloader struct {
 	load  func() (*config.Config, error)
 	level logLevel
-	// signals receives SIGHUP, also before the daemon runs.
+	// signals receives SIGHUP, even while the daemon is still starting.
 	signals chan os.Signal
-	// requests receives the reloads of the API, with a channel for the outcome.
-	requests chan chan<- outcome
-	// warning is that of `buoy status` about the last reload; nil if it succeeded.
-	warning atomic.Pointer[view.Finding]
-	lines   *LogQueue // the daemon's log
+	// requests receives the reload requests of the API. Each request is the channel for its result.
+	requests chan chan<- reloadResult
+	// warning is what `buoy status` shows about the last reload. It is nil if that reload succeeded.
+	warning  atomic.Pointer[view.Finding]
+	logQueue *LogQueue // the daemon's log
 }
 
-// outcome is what a reload changed, or why it failed.
-type outcome struct {
+// reloadResult is what a reload changed, or why it failed.
+type reloadResult struct {
 	changed []string
 	err     error
 }
 
-// newReloader returns a reloader that receives SIGHUP until close. Otherwise that signal would end the process.
+// newReloader returns a reloader that receives SIGHUP until it is closed. Without a receiver, SIGHUP would end the
+// process.
 func newReloader(load func() (*config.Config, error), lines *LogQueue) *reloader {
-	r := &reloader{load: load, lines: lines, signals: make(chan os.Signal, 1), requests: make(chan chan<- outcome)}
+	r := &reloader{load: load, logQueue: lines, signals: make(chan os.Signal, 1), requests: make(chan chan<- reloadResult)}
 	signal.Notify(r.signals, syscall.SIGHUP)
 	return r
 }
 
 func (r *reloader) close() { signal.Stop(r.signals) }
 
-// reload makes the daemon reload and returns the changed keys. The error is a *fsm.RefusedError if nothing has changed.
-func (r *reloader) reload(ctx context.Context) (changed []string, err error) {
-	answer := make(chan outcome, 1) // buffered, because nobody may be waiting any more
+// requestReload makes the daemon reload, and returns the changed keys. If the daemon rejects the configuration, the error
+// is a *fsm.RefusedError.
+func (r *reloader) requestReload(ctx context.Context) (changed []string, err error) {
+	answer := make(chan reloadResult, 1) // The buffer keeps the daemon from blocking if this call has returned.
 	select {
 	case r.requests <- answer:
 	case <-ctx.Done():
@@ -67,45 +69,45 @@ func (r *reloader) reload(ctx context.Context) (changed []string, err error) {
 	}
 }
 
-// reloads reloads the configuration at each SIGHUP and each request until ctx ends.
-func (p *parts) reloads(ctx context.Context) {
+// serveReloads reloads the configuration at each SIGHUP and each request until ctx ends.
+func (p *parts) serveReloads(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-p.reloader.signals:
-			p.reloadLogged()
+			p.reloadAndReport()
 		case answer := <-p.reloader.requests:
-			answer <- p.reloadLogged()
+			answer <- p.reloadAndReport()
 		}
 	}
 }
 
-// reloadLogged reloads the configuration, and reports the outcome in the log and in `buoy status`.
-func (p *parts) reloadLogged() outcome {
-	changed, err := p.reload()
+// reloadAndReport reloads the configuration, and reports the result in the log and in `buoy status`.
+func (p *parts) reloadAndReport() reloadResult {
+	changed, err := p.reloadConfig()
 	if err != nil {
 		p.log.Error("configuration not reloaded: the old one stays in use", "error", err)
 		fact, todo := remedy.Split(err)
-		first, _, _ := strings.Cut(fact, "\n") // the status has room for one problem
+		first, _, _ := strings.Cut(fact, "\n") // The status has room for only one problem.
 		p.reloader.warning.Store(new(view.Warning(view.ReloadFailed, fmt.Sprintf("the configuration on disk is not in use, its reload at %s failed: %s",
 			time.Now().Format(time.TimeOnly), first), cmp.Or(todo, `correct it, and run "buoy reload"`))))
-		return outcome{err: err}
+		return reloadResult{err: err}
 	}
 	p.log.Info("configuration reloaded", "changed", cmp.Or(strings.Join(changed, ", "), "no key"))
 	p.reloader.warning.Store(nil)
-	p.reloader.level.set(p.cfg.Log) // after that line, which a high level would hide
-	return outcome{changed: changed}
+	p.reloader.level.set(p.cfg.Log) // The level changes last, because a higher level would hide the message above.
+	return reloadResult{changed: changed}
 }
 
-// reload applies the configuration on disk and the files that it names, or changes nothing. Everything that can fail
-// comes before the first change.
-func (p *parts) reload() (changed []string, err error) {
+// reloadConfig applies the configuration on disk and the files that it names. After an error nothing has changed, because
+// everything that can fail comes before the first change.
+func (p *parts) reloadConfig() (changed []string, err error) {
 	next, err := p.reloader.load()
 	if err != nil {
 		return nil, err
 	}
-	changed, err = liveChanges(p.cfg, next, len(p.node.Status().Members) > 0)
+	changed, err = listLiveChanges(p.cfg, next, len(p.node.Status().Members) > 0)
 	if err != nil {
 		return nil, err
 	}
@@ -135,16 +137,17 @@ func (p *parts) reload() (changed []string, err error) {
 		MoveAfter: next.Bridge.MoveAfter, Ports: next.Ports, Outside: wiring.OutsideSettings(next),
 	})
 	p.node.Members.SetRemoveAfter(next.RemoveAfter)
-	p.monitor.Replace(wiring.Checks(p.cfg.Checks, next.Checks, p.site))
-	// In place, so that Run also uses it when it starts the parts again.
+	p.monitor.Replace(wiring.Checks(p.cfg.Checks, next.Checks, p.currentSite))
+	// Overwrite the configuration in place, so that Run uses the new values when it starts the parts again.
 	*p.cfg = *next
 	p.current.Store(next)
 	return changed, nil
 }
 
-// liveChanges returns what differs in next. The error lists the keys that need a restart. They include peers while the
-// node is no member, because it still searches for the old ones.
-func liveChanges(now, next *config.Config, member bool) (changed []string, err error) {
+// listLiveChanges returns the differences between now and next. If any changed key needs a restart, it returns an error
+// that lists those keys. While the node is no member, peers and bootstrap_expect need a restart too, because the node
+// still searches for the old peers.
+func listLiveChanges(now, next *config.Config, member bool) (changed []string, err error) {
 	var refused []string
 	for _, c := range now.Changes(next) {
 		if c.Live && (member || c.Key != "peers" && c.Key != "bootstrap_expect") {
@@ -159,7 +162,7 @@ func liveChanges(now, next *config.Config, member bool) (changed []string, err e
 	return changed, nil
 }
 
-// checkToken checks the token file, which the provider reads again whenever it has changed.
+// checkToken returns an error if the token file is not usable. The provider rereads the file by itself when it changes.
 func checkToken(p config.Provider) error {
 	if p.Cloud == nil {
 		return nil

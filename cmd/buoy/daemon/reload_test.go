@@ -14,10 +14,10 @@ import (
 
 func TestOnlyMembersIgnoreNewPeers(t *testing.T) {
 	now, next := &config.Config{}, &config.Config{BootstrapExpect: 3}
-	if changed, err := liveChanges(now, next, true); err != nil || len(changed) != 1 {
+	if changed, err := listLiveChanges(now, next, true); err != nil || len(changed) != 1 {
 		t.Errorf("a member: %q, %v", changed, err)
 	}
-	if _, err := liveChanges(now, next, false); err == nil || !strings.HasPrefix(err.Error(), "bootstrap_expect: 0 -> 3: needs a restart") {
+	if _, err := listLiveChanges(now, next, false); err == nil || !strings.HasPrefix(err.Error(), "bootstrap_expect: 0 -> 3: needs a restart") {
 		t.Errorf("a node without a cluster: %v", err)
 	}
 }
@@ -62,7 +62,7 @@ func TestFailedReload(t *testing.T) {
 		"several lines":  {errors.New("a; b: c\nd"), "a; b: c", `correct it, and run "buoy reload"`},
 	} {
 		r := &reloader{load: func() (*config.Config, error) { return nil, test.err }}
-		(&parts{reloader: r, log: hclog.NewNullLogger()}).reloadLogged()
+		(&parts{reloader: r, log: hclog.NewNullLogger()}).reloadAndReport()
 		if f := r.warning.Load(); f == nil || !strings.HasSuffix(f.Fact(), " failed: "+test.fact) || f.Remedy != test.remedy {
 			t.Errorf("%s: %+v", name, f)
 		}

@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// stopProgress is how often the service manager learns what a daemon that stops is waiting for.
-	stopProgress = time.Second
-	// stopExtension is the service manager's new stop timeout after each such message.
+	// stopProgressInterval is how often a stopping daemon tells the service manager what it is waiting for.
+	stopProgressInterval = time.Second
+	// stopExtension is the service manager's new stop timeout after each progress message.
 	stopExtension = 10 * time.Second
-	// busTimeout bounds the question whether systemd will start this daemon again.
-	busTimeout = time.Second
+	// restartQueryTimeout bounds the query whether systemd will start this daemon again.
+	restartQueryTimeout = time.Second
 )
 
-// runNode runs the node until ctx ends and its addresses have moved. asked ends if somebody wants the daemon to stop;
-// if only ctx ends, another part has failed. The error is ErrStuck if the node does not stop within stopTimeout.
-func (p *parts) runNode(ctx, asked context.Context) error {
+// runNode runs the node until ctx ends and the node's addresses have moved. stopRequest ends if somebody wants the daemon
+// to stop; if only ctx ends, another part has failed. The error is ErrStuck if the node does not stop within stopTimeout.
+func (p *parts) runNode(ctx, stopRequest context.Context) error {
 	running, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
 	done := make(chan error, 1)
@@ -35,26 +35,27 @@ func (p *parts) runNode(ctx, asked context.Context) error {
 	case <-ctx.Done():
 	}
 	sdNotify(sd.SdNotifyStopping, p.log)
-	if asked.Err() == nil || p.willRestart() {
+	if stopRequest.Err() == nil || p.willRestart() {
 		stop(cluster.ErrRestart)
 	}
 	stop(nil)
-	stuck, progress := time.After(stopTimeout), time.NewTicker(stopProgress)
+	stuck := time.After(stopTimeout)
+	progress := time.NewTicker(stopProgressInterval)
 	defer progress.Stop()
 	for {
 		select {
 		case err := <-done:
 			return err
 		case <-progress.C:
-			sdNotify(fmt.Sprintf("STATUS=%s\nEXTEND_TIMEOUT_USEC=%d", stopStatus(p.node.Status()), stopExtension.Microseconds()), p.log)
+			sdNotify(fmt.Sprintf("STATUS=%s\nEXTEND_TIMEOUT_USEC=%d", describeStopProgress(p.node.Status()), stopExtension.Microseconds()), p.log)
 		case <-stuck:
 			return ErrStuck
 		}
 	}
 }
 
-// stopStatus returns what a node that stops is waiting for.
-func stopStatus(s view.Status) string {
+// describeStopProgress returns in words what a stopping node is waiting for.
+func describeStopProgress(s view.Status) string {
 	var held []string
 	for _, a := range s.Addresses {
 		if a.Holder == s.Self {
@@ -67,15 +68,15 @@ func stopStatus(s view.Status) string {
 	return fmt.Sprintf("stopping: waiting until %s has moved to another member", strings.Join(held, ", "))
 }
 
-// willRestart reports whether systemd starts this daemon again after SIGTERM: it does so unless it is stopping the unit. If
-// it cannot be asked, as during a shutdown, the answer is no.
+// willRestart reports whether systemd will start this daemon again after SIGTERM, which it does unless it is stopping the
+// unit. If systemd does not answer, as during a shutdown, the result is false.
 func (p *parts) willRestart() bool {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
-		return false // systemd has not started it
+		return false // systemd has not started this daemon.
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), busTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), restartQueryTimeout)
 	defer cancel()
-	u, err := askSystemd(ctx, "")
+	u, err := queryUnit(ctx, "")
 	if err != nil {
 		p.log.Info("cannot ask systemd whether this is a restart, so it counts as a stop", "error", err)
 		return false

@@ -10,7 +10,8 @@ import (
 	"syscall"
 )
 
-// ExitStatus is the exit status of a daemon under Supervise. It has no text, because the daemon has printed its error.
+// ExitStatus is an error that only sets the exit status of the process. It has no text, because the message has been
+// printed already, for example by the daemon under Supervise.
 type ExitStatus int
 
 func (ExitStatus) Error() string { return "" }
@@ -26,34 +27,37 @@ func Supervise() error {
 	}
 	signals := make(chan os.Signal, 16)
 	signal.Notify(signals)
-	cmd := exec.CommandContext(context.Background(), self, os.Args[1:]...) // only signals end it
+	cmd := exec.CommandContext(context.Background(), self, os.Args[1:]...) // Only signals end the child.
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that a terminal's Ctrl-C arrives only once
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the daemon as a child of process 1: %w", err)
 	}
-	go func() { // until this process ends
+	go func() { // This goroutine runs until the process ends.
 		for s := range signals {
 			switch s {
-			case syscall.SIGCHLD, syscall.SIGURG, syscall.SIGPIPE: // for process 1 itself
+			case syscall.SIGCHLD, syscall.SIGURG, syscall.SIGPIPE:
+			// These signals concern process 1 itself.
 			default:
-				_ = cmd.Process.Signal(s) // it may just have ended
+				_ = cmd.Process.Signal(s) // The child may just have ended.
 			}
 		}
 	}()
-	return reap(cmd.Process.Pid)
+	return reapChildren(cmd.Process.Pid)
 }
 
-// reap waits for all children, and returns when the daemon, a process ID, has ended.
-func reap(daemon int) error {
+// reapChildren collects the exit status of every child, and returns when the process daemonPID has ended.
+func reapChildren(daemonPID int) error {
 	for {
 		var status syscall.WaitStatus
 		pid, err := syscall.Wait4(-1, &status, 0, nil)
 		switch {
 		case errors.Is(err, syscall.EINTR):
+			continue
 		case err != nil:
 			return fmt.Errorf("wait for the daemon: %w", err)
-		case pid != daemon:
+		case pid != daemonPID:
+			continue // The child was an orphan of a check or a hook.
 		case status.Signaled():
 			return ExitStatus(128 + int(status.Signal()))
 		case status.ExitStatus() != 0:

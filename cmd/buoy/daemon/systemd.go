@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// sdNotify notifies the service manager if it asked for that (Type=notify, WatchdogSec=).
+// sdNotify sends state to the service manager, if the unit wants notifications (Type=notify, WatchdogSec=).
 func sdNotify(state string, log hclog.Logger) {
 	if _, err := sd.SdNotify(false, state); err != nil {
 		log.Warn("cannot notify systemd", "state", state, "error", err)

@@ -73,7 +73,7 @@ func TestWaitNetwork(t *testing.T) {
 	messages := manager(t)
 	var log bytes.Buffer
 	attempts := 0
-	err := waitNetwork(t.Context(), hclog.New(&hclog.LoggerOptions{Output: &log}), func() error {
+	err := waitForNetwork(t.Context(), hclog.New(&hclog.LoggerOptions{Output: &log}), func() error {
 		if attempts++; attempts < 3 {
 			return &wiring.NotYetError{Err: errors.New("no such address")}
 		}
@@ -91,12 +91,12 @@ func TestWaitNetwork(t *testing.T) {
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
-	err = waitNetwork(ctx, hclog.NewNullLogger(), func() error { cancel(); return &wiring.NotYetError{Err: errors.New("never")} })
+	err = waitForNetwork(ctx, hclog.NewNullLogger(), func() error { cancel(); return &wiring.NotYetError{Err: errors.New("never")} })
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("asked to end it returned %v", err)
 	}
 	mistake := errors.New("port in use")
-	if err = waitNetwork(t.Context(), hclog.NewNullLogger(), func() error { return mistake }); !errors.Is(err, mistake) {
+	if err = waitForNetwork(t.Context(), hclog.NewNullLogger(), func() error { return mistake }); !errors.Is(err, mistake) {
 		t.Errorf("a mistake became %v", err)
 	}
 }
@@ -108,7 +108,7 @@ func TestWaitNetworkReminds(t *testing.T) {
 		var log bytes.Buffer
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute-time.Second)
 		defer cancel()
-		_ = waitNetwork(ctx, hclog.New(&hclog.LoggerOptions{Output: &log}), func() error {
+		_ = waitForNetwork(ctx, hclog.New(&hclog.LoggerOptions{Output: &log}), func() error {
 			return &wiring.NotYetError{Err: errors.New("no such address")}
 		})
 		if n := strings.Count(log.String(), "no such address\"\n"); n != 10 {

@@ -16,7 +16,7 @@ func TestSilentConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &http.Server{Handler: http.NotFoundHandler()}
-	closeSilent(s)
+	closeUnusedOnShutdown(s)
 	accepted := make(chan bool, 2)
 	track := s.ConnState
 	s.ConnState = func(c net.Conn, state http.ConnState) {

@@ -22,9 +22,9 @@ func TestAtLeader(t *testing.T) {
 		"here":                  {[]error{nil}, nil, nil, 0},
 		"there":                 {[]error{lb2}, []error{nil}, nil, 0},
 		"refused there":         {[]error{lb2}, []error{refused}, refused, 0},
-		"after an election":     {[]error{nobody, nobody, lb2}, []error{nil}, nil, 2 * leaderPause},
-		"it has just handed on": {[]error{lb2}, []error{nobody, lb2, nil}, nil, 2 * leaderPause},
-		"nobody leads":          {[]error{nobody}, nil, nobody, leaderWait},
+		"after an election":     {[]error{nobody, nobody, lb2}, []error{nil}, nil, 2 * leaderRetryInterval},
+		"it has just handed on": {[]error{lb2}, []error{nobody, lb2, nil}, nil, 2 * leaderRetryInterval},
+		"nobody leads":          {[]error{nobody}, nil, nobody, electionWaitTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -35,10 +35,10 @@ func TestAtLeader(t *testing.T) {
 					}
 					return "", err
 				}
-				limit, cancel := context.WithTimeout(t.Context(), leaderWait)
+				limit, cancel := context.WithTimeout(t.Context(), electionWaitTimeout)
 				defer cancel()
 				began := time.Now()
-				_, err := atLeader(limit, func() (string, error) { return next(&tc.here) }, func(l *fsm.NotLeaderError) (string, error) {
+				_, err := callLeader(limit, func() (string, error) { return next(&tc.here) }, func(l *fsm.NotLeaderError) (string, error) {
 					if l != lb2 {
 						t.Errorf("asked %+v", l)
 					}

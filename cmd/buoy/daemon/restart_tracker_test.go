@@ -12,7 +12,7 @@ import (
 func TestUpdate(t *testing.T) {
 	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", "unix:path="+t.TempDir()+"/none")
 	fault := []healthcheck.Status{{Known: true, Fault: true, Unit: "haproxy.service", Since: time.Now(), Detect: time.Hour}}
-	var b balancer
+	var b restartTracker
 	for i, step := range []struct {
 		statuses []healthcheck.Status
 		gone     bool
@@ -43,7 +43,7 @@ func TestExpected(t *testing.T) {
 		"started, and does not serve":         {"4ms:deactivating:restart 300ms:active 1990ms:active 2010ms:active", "2010ms"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := balancer{endedAt: time.Now()}
+			b := restartTracker{endedAt: time.Now()}
 			if got := b.replay(t, tc.answers); got != tc.until {
 				t.Errorf("expected back until %q, want %q", got, tc.until)
 			}
@@ -54,7 +54,7 @@ func TestExpected(t *testing.T) {
 // TestExpectedAfterCrashes: after a crash the balancer is expected back once in ten minutes, after a restart always.
 func TestExpectedAfterCrashes(t *testing.T) {
 	const crash, restart = "4ms:active 24ms:activating 300ms:active", "4ms:deactivating:restart 300ms:active"
-	b := balancer{}
+	b := restartTracker{}
 	for i, step := range []struct {
 		after   time.Duration
 		answers string
@@ -66,7 +66,7 @@ func TestExpectedAfterCrashes(t *testing.T) {
 		{7 * time.Minute, crash, "4ms"},
 		{time.Minute, crash, ""},
 	} {
-		b = balancer{endedAt: b.endedAt.Add(step.after), crashed: b.crashed}
+		b = restartTracker{endedAt: b.endedAt.Add(step.after), crashedAt: b.crashedAt}
 		if i == 0 {
 			b.endedAt = time.Now()
 		}
@@ -77,7 +77,7 @@ func TestExpectedAfterCrashes(t *testing.T) {
 }
 
 // replay gives systemd's answers to b, and returns the time of the first after which it is no longer expected.
-func (b *balancer) replay(t *testing.T, answers string) (until string) {
+func (b *restartTracker) replay(t *testing.T, answers string) (until string) {
 	t.Helper()
 	for answer := range strings.FieldsSeq(answers) {
 		words := strings.Split(answer+":", ":")
@@ -85,7 +85,7 @@ func (b *balancer) replay(t *testing.T, answers string) (until string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !b.expected(words[1], words[2], b.endedAt.Add(after)) {
+		if !b.recordUnitState(words[1], words[2], b.endedAt.Add(after)) {
 			return words[0]
 		}
 	}

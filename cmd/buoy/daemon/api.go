@@ -1,0 +1,258 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/buoy-lb/buoy/cluster"
+	"github.com/buoy-lb/buoy/cluster/membership"
+	"github.com/buoy-lb/buoy/cluster/peernet"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/api"
+	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/network"
+	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+const (
+	// leaderViewTimeout is the longest wait for the leader's status.
+	leaderViewTimeout = time.Second
+	// electionWaitTimeout is the longest wait for a new leader. An election takes about a second.
+	electionWaitTimeout = 2 * time.Second
+	// leaderRetryInterval is the time between two attempts to reach the leader.
+	leaderRetryInterval = 50 * time.Millisecond
+	// startNoticeDelay is how long the leader may need to notice that this daemon has started.
+	startNoticeDelay = 3 * time.Second
+)
+
+// nodeAPI serves the API of this node. It forwards to the leader the requests that only the leader can handle.
+type nodeAPI struct {
+	*membership.Manager // for Join and Leave
+	notifyTester
+
+	node      *cluster.Node
+	bridge    *bridgeState
+	peers     *api.Peers
+	port      *peernet.Port
+	reloader  *reloader
+	identity  *peernet.Identity
+	holders   holderFinder
+	startedAt time.Time
+}
+
+var (
+	_ api.Viewer = nodeAPI{}
+	_ api.Admin  = nodeAPI{}
+	_ api.Peer   = peerAPI{}
+)
+
+// peerAPI serves the API that other members call.
+type peerAPI struct {
+	*cluster.Node
+	*membership.Manager
+	port *peernet.Port
+}
+
+// Contact returns this node's answer to a probe.
+func (a peerAPI) Contact() fsm.Contact {
+	c := a.Node.Contact()
+	c.Invited = a.port.Invited()
+	return c
+}
+
+// View returns this node's own view.
+func (a nodeAPI) View() view.Status { return a.node.Status() }
+
+// History returns the past moves from this node's log.
+func (a nodeAPI) History() []view.Transition { return a.node.Status().Moves() }
+
+// Alive reports whether the node's loop is running.
+func (a nodeAPI) Alive() bool { return a.node.Alive() }
+
+// Status returns the leader's view, or this node's own view with a warning if the leader does not answer.
+func (a nodeAPI) Status(ctx context.Context) view.Status {
+	s := a.fetchLeaderView(ctx)
+	if s.Raft.Leader != "" && s.IsUnreached() && time.Since(a.startedAt) > startNoticeDelay {
+		own := a.node.Status()
+		own.OpenPortRemedy = findFirewallRemedy(own)
+		s.ExplainOwnSilence(own)
+	}
+	if f := a.reloader.warning.Load(); f != nil {
+		s.Warn(*f)
+	}
+	s.LostLogLines = a.reloader.logQueue.lostLines()
+	if s.LostLogLines > 0 {
+		s.Warn(view.Warning(view.LostLogLines, fmt.Sprintf("the log of %s has lost %s: nothing reads its standard error, or not fast enough", s.Self, view.FormatCount(s.LostLogLines, "line")),
+			"repair the reader, such as journald, and then restart buoy").About(s.Self))
+	}
+	if expiry, soon := a.identity.Expiring(); soon {
+		s.Warn(view.Warning(view.MemberCertificate, fmt.Sprintf("the certificate of %s is valid until %s, and then no member can connect to it", s.Self, expiry.UTC().Format(time.RFC3339)),
+			`renew tls.cert_file, and run "buoy reload" there`).About(s.Self))
+	}
+	return s
+}
+
+// fetchLeaderView returns the status as the leader sees it, and tries again if the leader changes meanwhile. If there is
+// no leader, or the leader does not answer in time, it returns this node's own view.
+func (a nodeAPI) fetchLeaderView(ctx context.Context) view.Status {
+	ctx, cancel := context.WithTimeout(ctx, leaderViewTimeout)
+	defer cancel()
+	for {
+		own := a.node.Status()
+		switch own.LeaderID {
+		case own.Node.ID:
+			return own
+		case "":
+			a.queryMembers(ctx, &own)
+			own.OpenPortRemedy = findFirewallRemedy(own)
+			own.RecoverCommands = formatRecoverCommands(os.Args, os.Getenv("BUOY_CONFIG"), detectShellEnv())
+			own.Diagnose()
+			return own
+		}
+		attempt, cancel := context.WithTimeout(ctx, leaderViewTimeout/2)
+		theirs, err := a.peers.Status(attempt, own.LeaderID, own.LeaderAddress)
+		cancel()
+		if err == nil && theirs.Raft.Leader == theirs.Self {
+			return theirs.SeenFrom(own)
+		}
+		if clock.Sleep(ctx, leaderRetryInterval) == nil {
+			continue
+		}
+		if err == nil { // The member that answered no longer leads, and the next leader is not known yet.
+			own.Raft.Leader = ""
+			own.Diagnose()
+			return own
+		}
+		own.Warn(view.Warning(view.OwnView, fmt.Sprintf("this is %s's own view, which may be out of date: the leader %s could not be asked: %v",
+			own.Self, own.Raft.Leader, err), "ask again, or on another member"))
+		return own
+	}
+}
+
+// findFirewallRemedy returns how to open the members' port in this machine's firewall, or "" if no firewall is known to
+// run.
+func findFirewallRemedy(own view.Status) string {
+	at, _ := netip.ParseAddrPort(own.Node.Address) // Package config has checked the address.
+	return hostcheck.OpenPortRemedy(at)
+}
+
+// queryMembers completes own, the status of a node that knows no leader. It replaces the entry of each other member with
+// what that member reports about itself, or notes why the member does not answer. If the other members have a leader, it
+// sets own.Others to the view of that leader or of a follower.
+func (a nodeAPI) queryMembers(ctx context.Context, own *view.Status) {
+	var all sync.WaitGroup
+	views := make([]view.Status, len(own.Members))
+	for i, m := range own.Members {
+		if m.ID == own.Self {
+			continue
+		}
+		all.Go(func() {
+			theirs, err := a.peers.Status(ctx, m.RaftID, m.Address)
+			if self, ok := theirs.Own(); err == nil && ok {
+				own.Members[i] = self
+				views[i] = theirs
+			}
+			own.Members[i].Silence = describeNoAnswer(err, m.Address)
+			own.Members[i].Refuses = isCertificateRejected(err)
+		})
+	}
+	all.Wait()
+	for _, theirs := range views {
+		leader, known := theirs.Leader()
+		known = known && leader.Address != own.Node.Address // The member may not have noticed yet that this node no longer leads.
+		if known && (own.Others == nil || leader.Self) {
+			own.Others = &theirs
+		}
+	}
+}
+
+// describeNoAnswer returns why the member at address has not answered. It returns "" if the member has answered, or if
+// its daemon is stopped.
+func describeNoAnswer(err error, address string) string {
+	switch {
+	case err == nil || errors.Is(err, syscall.ECONNREFUSED):
+		return ""
+	case errors.Is(err, context.DeadlineExceeded) || network.TimedOut(err):
+		return fmt.Sprintf("no answer from %s: the machine is down, or a firewall drops the packets", address)
+	}
+	return oneline.Of(err.Error())
+}
+
+// SetBridge stores the state that the bridge on this machine reports. b is nil if the bridge has ended.
+func (a nodeAPI) SetBridge(b *fsm.Bridge) {
+	if b != nil {
+		a.bridge.fillHasWorked(b)
+	}
+	// The node gets the state first, because the next line releases a fault that waits for the bridge.
+	a.node.SetBridge(b)
+	a.bridge.setReport(b)
+}
+
+// Reload applies the configuration on disk.
+func (a nodeAPI) Reload(ctx context.Context) ([]string, error) { return a.reloader.requestReload(ctx) }
+
+// Do carries out an operator's request on the leader.
+func (a nodeAPI) Do(ctx context.Context, r fsm.Request) (to string, err error) {
+	limit, cancel := context.WithTimeout(ctx, electionWaitTimeout)
+	defer cancel()
+	r.By = cmp.Or(r.By, a.Member.Name)
+	switch r.Kind {
+	case fsm.RequestRemove:
+		// Name the member by its ID: the request may be repeated, and by then a new member may have the same name.
+		if r.Member == "" {
+			return "", fsm.Refusef("name the member to remove")
+		}
+		r.Member, err = a.MemberID(r.Member)
+		if err != nil {
+			return "", err
+		}
+	case fsm.RequestTransfer:
+		// Wait for a leader, and then try only once: if the leader changes after that, the operator has to decide again.
+		for id, _ := a.Leader(); id == "" && clock.Sleep(limit, leaderRetryInterval) == nil; {
+			id, _ = a.Leader()
+		}
+		cancel()
+	default:
+		r.Member = cmp.Or(r.Member, a.Member.Name)
+	}
+	return callLeader(limit,
+		func() (string, error) { return a.node.Do(ctx, r) },
+		func(l *fsm.NotLeaderError) (string, error) { return a.peers.Do(ctx, l.ID, l.Address, r) })
+}
+
+// callLeader calls local, and then remote if another node is the leader. During an election it tries again until limit
+// ends, so both functions must be safe to repeat.
+func callLeader(limit context.Context, local func() (string, error), remote func(leader *fsm.NotLeaderError) (string, error)) (string, error) {
+	for {
+		to, err := local()
+		if leader := findLeaderInError(err); leader != nil {
+			to, err = remote(leader)
+		}
+		if _, noLeader := errors.AsType[*fsm.NotLeaderError](err); !noLeader || clock.Sleep(limit, leaderRetryInterval) != nil {
+			return to, err
+		}
+	}
+}
+
+// findLeaderInError returns the leader that err redirects to, or nil if err names no leader.
+func findLeaderInError(err error) *fsm.NotLeaderError {
+	if leader, ok := errors.AsType[*fsm.NotLeaderError](err); ok && leader.Address != "" {
+		return leader
+	}
+	return nil
+}
+
+// identifyCaller returns the ID of the node that sent a request on the members' port, and whether that node is a member.
+func (a nodeAPI) identifyCaller(ctx context.Context) (id string, member bool) {
+	id, ok := peernet.PeerIDFromContext(ctx)
+	return id, ok && a.AllowsRequests(id)
+}
