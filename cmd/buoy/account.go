@@ -20,31 +20,32 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-// tokenVariables are the environment variables that may hold the token, in order of preference. It cannot be given as
-// an argument, because every user can read those.
+// tokenVariables are the environment variables that may hold the token, in order of preference. No flag takes the token,
+// because every user can read the arguments of a process.
 var tokenVariables = []string{"DIGITALOCEAN_ACCESS_TOKEN", "DIGITALOCEAN_TOKEN", "DO_TOKEN"}
 
-// apiURLVariable holds another URL of the API. DigitalOcean's own tools use the same variable.
+// apiURLVariable is the environment variable that overrides the API's URL. DigitalOcean's own tools use the same
+// variable.
 const apiURLVariable = "DIGITALOCEAN_API_URL"
 
-// tokenFrom is the part of the commands' help about the token.
-const tokenFrom = `The API token is the first of these: apiToken in the file --token-config; the variable
+// tokenHelp is the paragraph of the help texts that says where the token comes from.
+const tokenHelp = `The API token is the first of these: apiToken in the file --token-config; the variable
 DIGITALOCEAN_ACCESS_TOKEN, DIGITALOCEAN_TOKEN or DO_TOKEN; apiToken in ` + config.DigitalOceanTokenPath + `;
 the token_file that this node's buoy.yaml names, which only root and the daemon can read.`
 
-// account is the DigitalOcean account of an operator, for assign and probe.
+// account finds the credentials of an operator's DigitalOcean account, for `buoy assign` and `buoy probe`.
 type account struct {
 	*globals
 	tokenConfig string // --token-config
 }
 
-func (a *account) flags(cmd *cobra.Command) {
+func (a *account) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&a.tokenConfig, "token-config", "", "read the API token, apiToken, from this YAML `file`")
 }
 
-// access returns the API token and, unless it is the usual one, the API's URL. Each error is a *usageError, a *config.Error
-// or a *textfile.Error.
-func (a *account) access(cmd *cobra.Command) (token, apiURL string, err error) {
+// findCredentials returns the API token, and the API's URL or "" for the default URL. Each error is a *usageError, a
+// *config.Error or a *textfile.Error.
+func (a *account) findCredentials(cmd *cobra.Command) (token, apiURL string, err error) {
 	apiURL = os.Getenv(apiURLVariable)
 	if a.tokenConfig != "" {
 		token, err = readToken(cmd.ErrOrStderr(), a.tokenConfig)
@@ -62,13 +63,14 @@ func (a *account) access(cmd *cobra.Command) (token, apiURL string, err error) {
 	}
 	token, err = readToken(cmd.ErrOrStderr(), config.DigitalOceanTokenPath)
 	if errors.Is(err, fs.ErrNotExist) {
-		return a.ofNode(cmd, apiURL)
+		return a.loadNodeCredentials(cmd, apiURL)
 	}
 	return token, apiURL, err
 }
 
-// ofNode returns the token of this node's daemon. It is for the API that its configuration names.
-func (a *account) ofNode(cmd *cobra.Command, apiURL string) (string, string, error) {
+// loadNodeCredentials returns the token that this node's daemon uses, and the URL of the API. If apiURL is "", the URL is
+// taken from the node's configuration, because the token belongs to that API.
+func (a *account) loadNodeCredentials(cmd *cobra.Command, apiURL string) (string, string, error) {
 	c, err := config.Load(a.config)
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
@@ -81,8 +83,8 @@ func (a *account) ofNode(cmd *cobra.Command, apiURL string) (string, string, err
 	return token, cmp.Or(apiURL, c.Provider.Cloud.APIURL), err
 }
 
-// readToken reads the token from the configuration of an old assign-ip program. If other users can read the file, it
-// only prints a warning: the address may have to move now.
+// readToken reads the token from the configuration of an old assign-ip program. If other users can read the file,
+// readToken only prints a warning, because the operator may need to move the address urgently.
 func readToken(warnings io.Writer, path string) (string, error) {
 	token, err := config.LoadDigitalOceanToken(path)
 	if err != nil {

@@ -13,16 +13,16 @@ func newAlertCommand(g *globals) *cobra.Command {
 		Long: `Send one test alert from this node to each target in its configuration, and show the answers.
 Exit status 1: a target has not accepted it.`,
 		Example: `  buoy alert test`,
-		Args:    usage(nil),
+		Args:    withUsageError(nil),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return g.client().TestAlerts(cmd.Context(), func(answer string) { fmt.Fprintln(cmd.OutOrStdout(), answer) })
+			return g.newClient().TestAlerts(cmd.Context(), func(answer string) { fmt.Fprintln(cmd.OutOrStdout(), answer) })
 		},
 	}
-	return group("alert", "Test the alerts", test)
+	return newCommandGroup("alert", "Test the alerts", test)
 }
 
-// group returns a command that only has subcommands.
-func group(name, short string, commands ...*cobra.Command) *cobra.Command {
+// newCommandGroup returns a command that does nothing itself and only has subcommands.
+func newCommandGroup(name, short string, commands ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: name, Short: short, Example: commands[0].Example, Args: unknownCommand, SuggestionsMinimumDistance: 2,
 		RunE: func(*cobra.Command, []string) error { return nil }, // not reached: unknownCommand always fails

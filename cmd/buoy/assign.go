@@ -28,7 +28,7 @@ This replaces the assign-ip programs that keepalived's notify_master called. Whi
 busy, fails or does not answer, it tries again, until --timeout. It does not need the daemon.
 A buoy cluster that manages the address moves it back, unless it is paused.
 
-` + tokenFrom + `
+` + tokenHelp + `
 DIGITALOCEAN_API_URL sets another API URL.
 
 Exit status 0: the address is there. 1: it is not, or that is unknown. 2: a wrong argument, or
@@ -36,7 +36,7 @@ no token.`,
 		Example: `  buoy assign 203.0.113.10 123456789
   notify_master "/usr/bin/buoy assign 203.0.113.10 123456789"  # keepalived`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			err := exactly(2)(cmd, args)
+			err := exactArgs(2)(cmd, args)
 			if err == nil {
 				o.ip, err = parseReservedIP(args[0])
 			}
@@ -50,12 +50,12 @@ no token.`,
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().DurationVar(&o.timeout, "timeout", time.Minute, "give up after this `duration`, 1s to 1h")
 	return cmd
 }
 
-// assignCommand is one `buoy assign`.
+// assignCommand holds the arguments and flags of `buoy assign`.
 type assignCommand struct {
 	account
 	ip      netip.Addr
@@ -64,7 +64,7 @@ type assignCommand struct {
 }
 
 func (o *assignCommand) run(cmd *cobra.Command) error {
-	token, apiURL, err := o.access(cmd)
+	token, apiURL, err := o.findCredentials(cmd)
 	if err != nil {
 		return err
 	}
@@ -79,9 +79,9 @@ func (o *assignCommand) run(cmd *cobra.Command) error {
 	progress := func(err error, wait time.Duration) {
 		output.Progress(cmd.ErrOrStderr(), "%v; again in %v", err, wait.Round(10*time.Millisecond))
 	}
-	moved, err := assign.Move(cmd.Context(), announcer{cloud, cmd.OutOrStdout()}, o.ip, o.timeout, progress)
+	moved, err := assign.Move(cmd.Context(), announcingProvider{cloud, cmd.OutOrStdout()}, o.ip, o.timeout, progress)
 	if err != nil {
-		if status, id, message := digitalocean.Refusal(err); status != 0 { // as the old programs print it
+		if status, id, message := digitalocean.Refusal(err); status != 0 { // The old assign-ip programs print this format.
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", id, message)
 		}
 		return err
@@ -95,14 +95,15 @@ func (o *assignCommand) run(cmd *cobra.Command) error {
 	return nil
 }
 
-// announcer prints when the cloud has accepted a move, in the words of the old programs.
-type announcer struct {
+// announcingProvider is a provider that prints a line when the cloud has accepted a move, in the words of the old
+// assign-ip programs.
+type announcingProvider struct {
 	assigner.Provider
 	out io.Writer
 }
 
-// Claim calls the provider's Claim.
-func (a announcer) Claim(ctx context.Context, ip netip.Addr, instance string, check func() error) (string, error) {
+// Claim calls the provider's Claim, and prints the line if the call succeeds.
+func (a announcingProvider) Claim(ctx context.Context, ip netip.Addr, instance string, check func() error) (string, error) {
 	action, err := a.Provider.Claim(ctx, ip, instance, check)
 	if err == nil {
 		fmt.Fprintln(a.out, "Moving IP address: in-progress")

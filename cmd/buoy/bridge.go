@@ -27,21 +27,21 @@ machine. Its guide is /usr/share/doc/buoy/docs/bridge.md.`,
 		Example: `  sudo buoy setup --bridge
   journalctl -u buoy-bridge`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := g.daemonConfig()
+			cfg, err := g.loadDaemonConfig()
 			if err != nil {
 				return err
 			}
 			daemon.SaveWakeups()
 			lines := daemon.NewLogQueue(cmd.ErrOrStderr())
-			cmd.Root().SetErr(lines) // also for the error that ends the command
+			cmd.Root().SetErr(lines) // The error that ends the command goes through the queue too.
 			out := daemon.ForJournal(lines)
 			log := hclog.New(&hclog.LoggerOptions{
 				Name: "buoy-bridge", Level: hclog.LevelFromString(cfg.Log.Level), Output: out,
 				DisableTime: out != any(lines), JSONFormat: cfg.Log.Format == "json",
 			})
 			b, err := bridge.New(cfg, log)
-			// HAProxy's unit waits for this, so that the bridge outlives it at shutdown. Without it, systemd would also call
-			// the unit failed where no bridge is possible.
+			// Report readiness even if the bridge cannot work here, or systemd would mark the unit as failed. HAProxy's unit waits
+			// for this message, so that at shutdown the bridge stops after HAProxy.
 			if _, failed := sd.SdNotify(false, sd.SdNotifyReady); failed != nil {
 				return errors.Join(err, fmt.Errorf("notify the service manager at %s: %w", os.Getenv("NOTIFY_SOCKET"), failed))
 			}

@@ -39,7 +39,8 @@ read, but not run. Exit status 2: it is not valid.`,
 	}
 }
 
-// checkPrograms returns a warning for each command that does not do what was meant.
+// checkPrograms returns a warning for each program of a hook, a health check or the provider that cannot run as
+// configured.
 func checkPrograms(cfg *config.Config) (warnings []error) {
 	commands := notify.Programs(cfg.Hooks).List()
 	for i := range commands {
@@ -61,7 +62,7 @@ func checkPrograms(cfg *config.Config) (warnings []error) {
 	return warnings
 }
 
-// checkAlerts checks the URLs that are in the configuration itself, not in a file.
+// checkAlerts validates the alert URLs that are written in the configuration. It skips entries that name a file.
 func checkAlerts(entries []string) error {
 	for i, entry := range entries {
 		if strings.HasPrefix(entry, "file:") {

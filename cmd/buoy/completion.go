@@ -13,7 +13,7 @@ func newCompletionCommand() *cobra.Command {
 		Short:     "Print a completion script for bash, zsh or fish",
 		Example:   "  buoy completion bash > /etc/bash_completion.d/buoy",
 		ValidArgs: []string{"bash", "zsh", "fish"},
-		Args:      cobra.MatchAll(exactly(1), aValidArg),
+		Args:      cobra.MatchAll(exactArgs(1), requireValidArg),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			root, out := cmd.Root(), cmd.OutOrStdout()
 			switch strings.ToLower(args[0]) {
@@ -28,16 +28,16 @@ func newCompletionCommand() *cobra.Command {
 	}
 }
 
-// completeMembers completes the first argument with the IDs of the members that fit.
-func completeMembers(g *globals, fits func(view.Member) bool) cobra.CompletionFunc {
+// completeMembers completes the first argument with the IDs of the members for which matches returns true.
+func completeMembers(g *globals, matches func(view.Member) bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		status, _ := g.client().Status(cmd.Context()) // without a daemon there is nothing to propose
+		status, _ := g.newClient().Status(cmd.Context()) // Without a daemon there is nothing to propose.
 		var ids []string
 		for _, m := range status.Members {
-			if fits(m) {
+			if matches(m) {
 				ids = append(ids, cobra.CompletionWithDesc(m.ID, string(m.State)))
 			}
 		}

@@ -9,18 +9,18 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 )
 
-// confirm asks the operator whether to go on, unless yes is set. If the answer is no, the error is nothing, which says
-// what has not happened.
-func confirm(cmd *cobra.Command, yes bool, nothing string) error {
+// promptToContinue prompts the operator for confirmation, unless yes is set. If the operator declines, it returns an
+// error with the text explainRefusal, such as "nothing was moved".
+func promptToContinue(cmd *cobra.Command, yes bool, notDone string) error {
 	if yes {
 		return nil
 	}
 	goOn, err := prompt.Terminal{In: cmd.InOrStdin(), Out: cmd.ErrOrStderr()}.Confirm(cmd.Context(), "buoy: continue?", false, "--yes")
-	if _, nobody := errors.AsType[*prompt.UnansweredError](err); nobody {
-		return &usageError{cmd.CommandPath(), fmt.Errorf("%s: %w", nothing, err)}
+	if isError[*prompt.UnansweredError](err) {
+		return &usageError{cmd.CommandPath(), fmt.Errorf("%s: %w", notDone, err)}
 	}
 	if err == nil && !goOn {
-		err = errors.New(nothing)
+		err = errors.New(notDone)
 	}
 	return err
 }

@@ -24,10 +24,10 @@ also listed on stderr. No file is changed.
 Exit status 1: there is nothing to convert. 2: the file cannot be read or understood.`,
 		Example: `  buoy convert /etc/keepalived/keepalived.conf > /etc/buoy/buoy.yaml
   buoy check /etc/buoy/buoy.yaml`,
-		Args: exactly(1),
+		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Host == "" {
-				o.Address = privateAddress
+				o.Address = findPrivateAddress
 			}
 			r, err := keepalived.Convert(args[0], o)
 			if err != nil {
@@ -48,13 +48,13 @@ Exit status 1: there is nothing to convert. 2: the file cannot be read or unders
 	return cmd
 }
 
-// privateAddress returns this host's private IPv4 address on an interface; the zero Addr if there is none.
-func privateAddress(iface string) netip.Addr {
+// findPrivateAddress returns this host's private IPv4 address on an interface, or the zero Addr if there is none.
+func findPrivateAddress(iface string) netip.Addr {
 	i, err := net.InterfaceByName(iface)
 	if err != nil {
 		return netip.Addr{}
 	}
-	addresses, _ := i.Addrs() // none after an error
+	addresses, _ := i.Addrs() // An error leaves the list empty.
 	for _, a := range addresses {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Is4() && config.IsPrivate(prefix.Addr()) {
 			return prefix.Addr()

@@ -23,7 +23,7 @@ Exit status 0: every step recovered. Everything is stopped and removed at the en
 Ctrl-C.`,
 		Example: "  buoy demo\n  buoy demo --keep",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP) // main handles the others
+			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP) // main handles SIGINT and SIGTERM.
 			defer stop()
 			return demo.Run(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr(), keep)
 		},

@@ -26,9 +26,9 @@ configuration is wrong.`,
 		Example: `  sudo buoy doctor
   sudo buoy doctor --json | jq -r '.[] | select(.state == "problem") | .remedy'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := g.daemonConfig()
-			if err != nil && g.notSetUp() {
-				return fmt.Errorf("%w%.0w", errNotSetUp, err) // err has the exit status
+			cfg, err := g.loadDaemonConfig()
+			if err != nil && g.needsSetup() {
+				return fmt.Errorf("%w%.0w", errNotSetUp, err) // %.0w hides the text of err, which still decides the exit code.
 			}
 			if err != nil {
 				return err
@@ -39,16 +39,18 @@ configuration is wrong.`,
 			if err != nil {
 				return &usageError{cmd.CommandPath(), err}
 			}
-			return examine(cmd, n, asJSON)
+			return printFindings(cmd, n, asJSON)
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
 
-// examine prints the doctor's findings as soon as they are known, and fails if there is a problem.
-func examine(cmd *cobra.Command, n doctor.Node, asJSON bool) error {
-	out, all, count := cmd.OutOrStdout(), []doctor.Finding{}, map[string]int{}
+// printFindings runs the doctor and prints its findings as soon as they are known. It fails if a finding is a problem.
+func printFindings(cmd *cobra.Command, n doctor.Node, asJSON bool) error {
+	out := cmd.OutOrStdout()
+	all := []doctor.Finding{} // not nil, so that the JSON is always a list
+	count := map[string]int{}
 	err := doctor.Examine(cmd.Context(), n, func(f doctor.Finding) {
 		all = append(all, f)
 		count[string(f.State)]++
@@ -65,7 +67,7 @@ func examine(cmd *cobra.Command, n doctor.Node, asJSON bool) error {
 		output.FindingCount(out, count)
 	}
 	if err == nil && count[string(doctor.Problem)] > 0 {
-		err = errNo
+		err = errSilentFailure
 	}
 	return err
 }

@@ -26,20 +26,22 @@ import (
 const (
 	exitOK      = 0
 	exitFailure = 1  // the command failed, or the answer is no
-	exitUsage   = 2  // the command line, the configuration, the secret, the token, a hook, an alert or the rights
-	exitWedged  = 70 // the leader cannot commit anything: restart the daemon
+	exitUsage   = 2  // a mistake in the command line, the configuration, the secret, the token, a hook, an alert or the rights
+	exitWedged  = 70 // the leader cannot commit anything, and the daemon needs a restart
 )
 
-// signalPanics makes a panic end the process with SIGABRT. Go's own status for it is that of exitUsage, after which nobody
-// starts the process again.
-func signalPanics() {
+// abortOnPanic makes a panic end the process with SIGABRT. By default Go exits with status 2, which equals exitUsage.
+// systemd would take that for a mistake in the configuration, and would not restart the bridge.
+func abortOnPanic() {
 	debug.SetTraceback("crash")
-	// The signal may leave a core dump, also where LimitCORE=0 does not count. It would hold the secrets, so it gets no memory.
-	_ = os.WriteFile("/proc/self/coredump_filter", []byte("0"), 0) // exists on Linux only
+	// SIGABRT may leave a core dump, on some systems in spite of LimitCORE=0. The filter keeps all memory out of the dump,
+	// because the memory holds the secrets.
+	_ = os.WriteFile("/proc/self/coredump_filter", []byte("0"), 0) // The file exists only on Linux.
 }
 
-// errNo means that the answer is no. Only the exit code shows it.
-var errNo = errors.New("")
+// errSilentFailure ends a command with exitFailure and prints nothing, which is why it has no text. Commands return it
+// when the exit code is their answer, as `buoy leader --self` does.
+var errSilentFailure = errors.New("")
 
 // usageError is a mistake on the command line.
 type usageError struct {
@@ -53,8 +55,8 @@ func (e *usageError) Error() string {
 
 func (e *usageError) Unwrap() error { return e.err }
 
-// usage wraps the errors of an argument check in a usageError. nil means no arguments.
-func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
+// withUsageError wraps the errors of an argument check in a usageError. A nil check allows no arguments.
+func withUsageError(check cobra.PositionalArgs) cobra.PositionalArgs {
 	if check == nil {
 		check = cobra.NoArgs
 	}
@@ -66,8 +68,8 @@ func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// exactly requires the n arguments that the command's usage names.
-func exactly(n int) cobra.PositionalArgs {
+// exactArgs returns an argument check that requires n arguments. Its error shows the command's usage line.
+func exactArgs(n int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != n {
 			return fmt.Errorf("found %s, wanted %d: %s", view.FormatCount(len(args), "argument"), n, cmd.UseLine())
@@ -76,8 +78,8 @@ func exactly(n int) cobra.PositionalArgs {
 	}
 }
 
-// aValidArg requires one of the command's ValidArgs.
-func aValidArg(cmd *cobra.Command, args []string) error {
+// requireValidArg returns an error unless the first argument, in lower case, is among the command's ValidArgs.
+func requireValidArg(cmd *cobra.Command, args []string) error {
 	if !slices.Contains(cmd.ValidArgs, strings.ToLower(args[0])) {
 		return fmt.Errorf("found %s; allowed: %s", args[0], strings.Join(cmd.ValidArgs, ", "))
 	}
@@ -92,9 +94,9 @@ func exitCode(err error) int {
 	switch {
 	case err == nil:
 		return exitOK
-	case is[*usageError](err), is[*config.Error](err), is[*textfile.Error](err),
-		is[*command.ProgramError](err), is[*layer2.SetupError](err), is[*notify.Error](err),
-		is[*bridge.SetupError](err), is[*keepalived.Error](err), is[*reloadError](err):
+	case isError[*usageError](err), isError[*config.Error](err), isError[*textfile.Error](err),
+		isError[*command.ProgramError](err), isError[*layer2.SetupError](err), isError[*notify.Error](err),
+		isError[*bridge.SetupError](err), isError[*keepalived.Error](err), isError[*reloadError](err):
 		return exitUsage
 	case errors.Is(err, cluster.ErrCannotCommit):
 		return exitWedged
@@ -103,8 +105,8 @@ func exitCode(err error) int {
 	}
 }
 
-// is reports whether err is an E, or wraps one.
-func is[E error](err error) bool {
+// isError reports whether err, or an error that it wraps, has the type E.
+func isError[E error](err error) bool {
 	_, ok := errors.AsType[E](err)
 	return ok
 }

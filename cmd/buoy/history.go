@@ -17,7 +17,7 @@ import (
 func newHistoryCommand(g *globals) *cobra.Command {
 	var asJSON bool
 	var since time.Time
-	var newest int // 0: all
+	var newest int // how many moves to show; 0 means all
 	cmd := &cobra.Command{
 		Use:   "history",
 		Short: "Show past moves of the address: when, why, and how long each stage took",
@@ -37,7 +37,7 @@ All members have the same history. It survives restarts.`,
   buoy history --since 2d                     # or 14:30, "2026-12-20 14:30"
   buoy history --json | jq -r '.[-1].reason'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			moves, err := g.client().History(cmd.Context())
+			moves, err := g.newClient().History(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -45,9 +45,11 @@ All members have the same history. It survives restarts.`,
 			if newest > 0 {
 				moves = moves[max(0, len(moves)-newest):]
 			}
-			if out := cmd.OutOrStdout(); asJSON {
+			out := cmd.OutOrStdout()
+			if asJSON {
 				return output.JSON(out, moves)
-			} else if len(moves) > 0 {
+			}
+			if len(moves) > 0 {
 				output.History(out, moves)
 				return nil
 			}
@@ -61,7 +63,8 @@ All members have the same history. It survives restarts.`,
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().FuncP("lines", "n", "show only the newest `N` moves", func(text string) (err error) {
-		if newest, err = strconv.Atoi(text); err != nil || newest < 1 {
+		newest, err = strconv.Atoi(text)
+		if err != nil || newest < 1 {
 			return errors.New("want 1 or more")
 		}
 		return nil
@@ -73,7 +76,8 @@ All members have the same history. It survives restarts.`,
 	return cmd
 }
 
-// parseSince reads a time, or a duration before now. A time of day is the last one before now.
+// parseSince parses the value of --since: a time, or a duration before now. A time of day without a date means its most
+// recent occurrence.
 func parseSince(text string, now time.Time) (time.Time, error) {
 	if d, err := config.ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && d > 0 {
 		return now.Add(-d), nil

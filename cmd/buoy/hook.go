@@ -21,19 +21,19 @@ environment. The node's state does not change. Exit status 1: a hook has failed.
 		Example: `  buoy hook test master
   buoy hook test fault --yes`,
 		ValidArgs: []string{"master", "backup", "fault", "stop"},
-		Args:      usage(cobra.MatchAll(exactly(1), aValidArg)),
+		Args:      withUsageError(cobra.MatchAll(exactArgs(1), requireValidArg)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client, state := g.client(), fsm.VRRP(strings.ToUpper(args[0]))
+			client, state := g.newClient(), fsm.VRRP(strings.ToUpper(args[0]))
 			if err := client.TestHooks(cmd.Context(), state, false, output.Steps(cmd.ErrOrStderr())); err != nil {
 				return err
 			}
 			output.Progress(cmd.ErrOrStderr(), "the daemon is about to run this, with BUOY_TEST=1")
-			if err := confirm(cmd, yes, "no hook was run"); err != nil {
+			if err := promptToContinue(cmd, yes, "no hook was run"); err != nil {
 				return err
 			}
 			return client.TestHooks(cmd.Context(), state, true, func(result string) { fmt.Fprintln(cmd.OutOrStdout(), result) })
 		},
 	}
 	test.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return group("hook", "Test the hooks", test)
+	return newCommandGroup("hook", "Test the hooks", test)
 }

@@ -25,7 +25,7 @@ With --paused the new cluster only watches until buoy resume, for example next t
 		Example: `  buoy init
   buoy status`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := g.client()
+			client := g.newClient()
 			if output.IsTerminal(cmd.ErrOrStderr()) {
 				slow := time.AfterFunc(time.Second, func() {
 					output.Progress(cmd.ErrOrStderr(), "asking the cloud which machine has the address")

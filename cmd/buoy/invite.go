@@ -30,8 +30,8 @@ Without a terminal, use --code-file to write the code to a new file that only yo
 		Example: `  sudo buoy invite
   sudo buoy invite --no-token --code-file /root/code`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			invitation, err := invite(cmd, codeFile, func() (api.Invitation, error) {
-				return g.client().Invite(cmd.Context(), !noToken)
+			invitation, err := requestInvitation(cmd, codeFile, func() (api.Invitation, error) {
+				return g.newClient().Invite(cmd.Context(), !noToken)
 			})
 			if err == nil {
 				output.Invitation(cmd.OutOrStdout(), invitation, noToken, codeFile)
@@ -44,19 +44,21 @@ Without a terminal, use --code-file to write the code to a new file that only yo
 	return cmd
 }
 
-// invite returns the invitation that ask gets from the daemon, if its code goes to a terminal or a file.
-func invite(cmd *cobra.Command, codeFile string, ask func() (api.Invitation, error)) (api.Invitation, error) {
+// requestInvitation calls request, which gets an invitation from the daemon. It refuses unless the code goes to a
+// terminal or to codeFile, so that the code does not end up in a log.
+func requestInvitation(cmd *cobra.Command, codeFile string, request func() (api.Invitation, error)) (api.Invitation, error) {
 	switch {
 	case codeFile != "":
-		return writeCode(codeFile, ask)
+		return writeCode(codeFile, request)
 	case output.IsTerminal(cmd.OutOrStdout()):
-		return ask()
+		return request()
 	}
 	return api.Invitation{}, &usageError{cmd.CommandPath(), errors.New("a code is printed only on a terminal; write it to a file with --code-file FILE")}
 }
 
-// writeCode writes the code that ask returns to a new file of mode 0600. It asks only if the file can be written.
-func writeCode(path string, ask func() (api.Invitation, error)) (api.Invitation, error) {
+// writeCode writes the code that request returns to a new file of mode 0600. It calls request only after the file has
+// been created.
+func writeCode(path string, request func() (api.Invitation, error)) (api.Invitation, error) {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
 		err = remedy.Add(err, "remove it, or name another file")
@@ -64,11 +66,12 @@ func writeCode(path string, ask func() (api.Invitation, error)) (api.Invitation,
 	if err != nil {
 		return api.Invitation{}, fmt.Errorf("write the code: %w", err)
 	}
-	invitation, err := ask()
+	invitation, err := request()
 	if err == nil {
 		_, err = fmt.Fprintln(file, invitation.Code)
 	}
-	if err = errors.Join(err, file.Close()); err != nil {
+	err = errors.Join(err, file.Close())
+	if err != nil {
 		_ = os.Remove(path)
 	}
 	return invitation, err

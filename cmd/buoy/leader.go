@@ -26,11 +26,11 @@ known, or, with --self, it is another node.`,
 			return nil
 		}),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			leader, err := g.client().Leader(cmd.Context())
+			leader, err := g.newClient().Leader(cmd.Context())
 			out := cmd.OutOrStdout()
 			switch {
-			case self && (is[*fsm.NotLeaderError](err) || err == nil && !leader.Self):
-				return errNo
+			case self && (isError[*fsm.NotLeaderError](err) || err == nil && !leader.Self):
+				return errSilentFailure
 			case err != nil:
 				return err
 			case self:

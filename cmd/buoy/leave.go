@@ -22,7 +22,7 @@ continues as a node without a cluster, ready for "buoy join". For maintenance, u
 drain".`,
 		Example: `  buoy leave && systemctl disable --now buoy`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := g.client()
+			client := g.newClient()
 			before, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
@@ -31,10 +31,11 @@ drain".`,
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "%s has left cluster %s\n", before.Self, before.Cluster)
-			// The daemon begins anew, and the next command should reach it. The node has left in any case.
+			// The daemon now starts again as a new node. Wait for that, so that the next command reaches the daemon. A timeout is no
+			// error, because the node has left in any case.
 			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
 			defer cancel()
-			_, _ = waitStatus(ctx, client.Status, func(s view.Status) string {
+			_, _ = waitForStatus(ctx, client.Status, func(s view.Status) string {
 				if s.Raft.Voters > 0 {
 					return "still a member"
 				}
@@ -55,10 +56,10 @@ this is refused: run "buoy leave" there, or use --force. If it returns later, it
 node without a cluster. It still has the secret: replace that if the machine is in the wrong
 hands.`,
 		Example:           `  buoy remove lb3`,
-		Args:              exactly(1),
+		Args:              exactArgs(1),
 		ValidArgsFunction: completeMembers(g, func(view.Member) bool { return true }),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := g.client().Do(cmd.Context(), fsm.Request{Kind: fsm.RequestRemove, Member: args[0], Force: force}); err != nil {
+			if _, err := g.newClient().Do(cmd.Context(), fsm.Request{Kind: fsm.RequestRemove, Member: args[0], Force: force}); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "%s is no longer a member\n", args[0])

@@ -13,12 +13,12 @@ import (
 )
 
 func main() {
-	signalPanics()
+	abortOnPanic()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// The first signal stops the command in order, the second one ends it at once.
+	// The first signal lets the command stop in an orderly way. A second signal ends the process at once.
 	context.AfterFunc(ctx, stop)
 	root := newRootCommand()
-	err := forMonitoring(root.OutOrStdout(), os.Args, root.ExecuteContext(ctx))
+	err := reportErrorToMonitoring(root.OutOrStdout(), os.Args, root.ExecuteContext(ctx))
 	output.Error(daemon.ForJournal(root.ErrOrStderr()), err)
 	if q, ok := root.ErrOrStderr().(*daemon.LogQueue); ok {
 		q.Close()

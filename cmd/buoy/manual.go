@@ -16,8 +16,8 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 )
 
-// main writes the man pages and completions of release VERSION into a folder, for packages:
-// `go run -tags manual ./cmd/buoy FOLDER`. The pages have the date SOURCE_DATE_EPOCH.
+// main writes the man pages and shell completions for the packages into a folder: `go run -tags manual ./cmd/buoy
+// FOLDER`. The environment variables VERSION and SOURCE_DATE_EPOCH give the release and the date of the pages.
 func main() {
 	if err := writeManual(newRootCommand(), os.Getenv("VERSION"), os.Args[1]); err != nil {
 		fmt.Fprintln(os.Stderr, "buoy: manual:", err)
@@ -26,21 +26,21 @@ func main() {
 }
 
 func writeManual(root *cobra.Command, version, folder string) error {
-	completions := errors.Join( // first, because they depend on Use
+	completions := errors.Join( // The completions come first, because they depend on Use, which is changed below.
 		root.GenBashCompletionFileV2(filepath.Join(folder, "buoy.bash"), true),
 		root.GenZshCompletionFile(filepath.Join(folder, "_buoy")),
 		root.GenFishCompletionFile(filepath.Join(folder, "buoy.fish"), true),
 	)
 	root.Use = "buoy COMMAND"
-	root.Long += "\n\n" + commandList(root)
-	describeFlags(root)
+	root.Long += "\n\n" + formatCommandList(root)
+	moveFlagsToDescription(root)
 	root.DisableAutoGenTag = true
 	header := &doc.GenManHeader{Section: "1", Source: "buoy " + version, Manual: "buoy"}
 	return errors.Join(completions, doc.GenManTree(root, header, folder))
 }
 
-// commandList returns the commands in Markdown, from which cobra makes man pages.
-func commandList(root *cobra.Command) string {
+// formatCommandList returns the list of commands in Markdown, from which cobra makes man pages.
+func formatCommandList(root *cobra.Command) string {
 	var list strings.Builder
 	list.WriteString("# COMMANDS\n")
 	for _, c := range root.Commands() {
@@ -51,11 +51,11 @@ func commandList(root *cobra.Command) string {
 	return list.String()
 }
 
-// describeFlags moves the flags of c and of its commands into their descriptions, because cobra would run each flag and its
-// text together.
-func describeFlags(c *cobra.Command) {
-	for _, child := range c.Commands() { // They come first, because they inherit flags of c.
-		describeFlags(child)
+// moveFlagsToDescription moves the flags of c and of its subcommands into their descriptions. In its own list, cobra
+// would run each flag and its text together.
+func moveFlagsToDescription(c *cobra.Command) {
+	for _, child := range c.Commands() { // Subcommands come first, because they inherit flags of c.
+		moveFlagsToDescription(child)
 	}
 	c.InitDefaultHelpFlag()
 	c.Long = cmp.Or(c.Long, c.Short) + output.FormatManOptions("OPTIONS", c.LocalFlags().FlagUsages()) +

@@ -25,10 +25,10 @@ import (
 )
 
 const (
-	maxProbeRounds = 100
-	probePatience  = 30 * time.Second // for the effects of a move
-	locateTimeout  = 3 * time.Second
-	daemonTimeout  = 2 * time.Second
+	maxProbeRounds   = 100
+	probeMoveTimeout = 30 * time.Second // the longest wait for the effects of a move
+	locateTimeout    = 3 * time.Second  // the longest wait for the metadata service
+	daemonTimeout    = 2 * time.Second  // the longest wait for the status of the local daemon
 )
 
 func newProbeCommand(g *globals) *cobra.Command {
@@ -47,7 +47,7 @@ Both machines should serve --url, with different answers if the first answer is 
 At the end, also on Ctrl-C, the address returns to where it was. One of the two must hold it, and
 buoy must be paused or not manage it.
 
-` + tokenFrom + `
+` + tokenHelp + `
 DIGITALOCEAN_API_URL sets another API URL.
 
 With --provider hetzner it measures a floating IP between two servers of Hetzner Cloud. The
@@ -59,14 +59,14 @@ Exit status 0: measured, and the address is back. 1: anything else. 2: a wrong a
   buoy probe 203.0.113.10 --between 123456789,123456790 --yes --json > out.json
   buoy probe 203.0.113.10 --between 1234567,1234568 --provider hetzner`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if err := exactly(1)(cmd, args); err != nil {
+			if err := exactArgs(1)(cmd, args); err != nil {
 				return err
 			}
-			return o.check(args[0])
+			return o.parseArgs(args[0])
 		},
-		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd, g.client()) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd, g.newClient()) },
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&o.Cloud, "provider", probe.DigitalOcean, "the `cloud`: digitalocean or hetzner")
 	f.IntSliceVar(&o.between, "between", nil, "the `IDs` of two droplets or servers, both of which serve; required")
@@ -79,7 +79,7 @@ Exit status 0: measured, and the address is back. 1: anything else. 2: a wrong a
 	return cmd
 }
 
-// probeCommand is one `buoy probe`.
+// probeCommand holds the arguments and flags of `buoy probe`.
 type probeCommand struct {
 	account
 	probe.Options
@@ -87,9 +87,10 @@ type probeCommand struct {
 	yes, json bool
 }
 
-// check checks the command line.
-func (o *probeCommand) check(ip string) (err error) {
-	if o.IP, err = parseReservedIP(ip); err != nil {
+// parseArgs stores the address ip, fills in the default URL, and validates the flags.
+func (o *probeCommand) parseArgs(ip string) (err error) {
+	o.IP, err = parseReservedIP(ip)
+	if err != nil {
 		return err
 	}
 	if o.URL == "" {
@@ -116,13 +117,16 @@ func (o *probeCommand) check(ip string) (err error) {
 }
 
 func (o *probeCommand) run(cmd *cobra.Command, daemon *api.Local) (err error) {
-	if o.Token, o.APIURL, err = o.access(cmd); err != nil {
+	o.Token, o.APIURL, err = o.findCredentials(cmd)
+	if err != nil {
 		return err
 	}
-	o.Between, o.Patience = [2]int(o.between), probePatience
-	o.UserAgent, o.Version = "buoy/"+version+" (probe)", version
+	o.Between = [2]int(o.between)
+	o.Patience = probeMoveTimeout
+	o.UserAgent = "buoy/" + version + " (probe)"
+	o.Version = version
 	o.Progress = func(format string, args ...any) { output.Progress(cmd.ErrOrStderr(), format, args...) }
-	o.Locate = o.locate
+	o.Locate = o.locateMachine
 	p, err := probe.New(o.Options)
 	if err != nil {
 		return &usageError{cmd.CommandPath(), err}
@@ -135,7 +139,7 @@ func (o *probeCommand) run(cmd *cobra.Command, daemon *api.Local) (err error) {
 	if err != nil {
 		return fmt.Errorf("nothing was moved: %w", err)
 	}
-	if err := o.confirm(cmd, holder); err != nil {
+	if err := o.promptToBegin(cmd, holder); err != nil {
 		return err
 	}
 	report, err := p.Run(cmd.Context())
@@ -148,8 +152,8 @@ func (o *probeCommand) run(cmd *cobra.Command, daemon *api.Local) (err error) {
 	return cmp.Or(err, report.Print(cmd.OutOrStdout(), output.Entry))
 }
 
-// locate asks the metadata service on which machine the probe runs.
-func (o *probeCommand) locate(ctx context.Context) (here probe.Machine, err error) {
+// locateMachine queries the metadata service for the machine on which the probe runs.
+func (o *probeCommand) locateMachine(ctx context.Context) (here probe.Machine, err error) {
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
 	c := &config.Config{FloatingIPs: []netip.Addr{o.IP}, Provider: config.Provider{Kind: o.Cloud, Cloud: &config.Cloud{MetadataURL: o.MetadataURL}}}
@@ -161,7 +165,7 @@ func (o *probeCommand) locate(ctx context.Context) (here probe.Machine, err erro
 	if err != nil {
 		return here, err
 	}
-	arrival, err := wiring.LocalAddrs(ctx, c)
+	localAddrs, err := wiring.LocalAddrs(ctx, c)
 	if err != nil {
 		return here, err
 	}
@@ -170,15 +174,15 @@ func (o *probeCommand) locate(ctx context.Context) (here probe.Machine, err erro
 			here.API = at
 		}
 	}
-	here.Arrival = arrival[0]
+	here.Arrival = localAddrs[0]
 	here.ID, err = strconv.Atoi(id)
 	return here, err
 }
 
-// access returns the API's token and URL.
-func (o *probeCommand) access(cmd *cobra.Command) (token, apiURL string, err error) {
+// findCredentials returns the token and the API's URL for the cloud that --provider names.
+func (o *probeCommand) findCredentials(cmd *cobra.Command) (token, apiURL string, err error) {
 	if o.Cloud == probe.DigitalOcean {
-		token, apiURL, err = o.account.access(cmd)
+		token, apiURL, err = o.account.findCredentials(cmd)
 		return token, cmp.Or(apiURL, clouds.Of(o.Cloud).APIURL), err
 	}
 	token = strings.TrimSpace(os.Getenv("HCLOUD_TOKEN"))
@@ -188,14 +192,14 @@ func (o *probeCommand) access(cmd *cobra.Command) (token, apiURL string, err err
 	return token, cmp.Or(os.Getenv("HCLOUD_ENDPOINT"), clouds.Of(o.Cloud).APIURL), err
 }
 
-// checkUnmanaged returns an error if this machine's daemon manages the address and is not paused. Other machines'
-// daemons cannot be asked.
+// checkUnmanaged returns an error if this machine's daemon manages the address and is not paused. It cannot query the
+// daemons of other machines.
 func checkUnmanaged(ctx context.Context, daemon *api.Local, ip netip.Addr) error {
 	ctx, cancel := context.WithTimeout(ctx, daemonTimeout)
 	defer cancel()
 	status, err := daemon.Status(ctx)
 	if err != nil {
-		return nil // it does not run, or cannot be asked
+		return nil // The daemon does not run, or this user cannot reach it.
 	}
 	for _, held := range status.Addresses {
 		if held.IP == ip && held.State != view.AddressPaused {
@@ -206,11 +210,11 @@ func checkUnmanaged(ctx context.Context, daemon *api.Local, ip netip.Addr) error
 	return nil
 }
 
-// confirm asks the operator whether to begin.
-func (o *probeCommand) confirm(cmd *cobra.Command, holder int) error {
+// promptToBegin prints what the probe is about to do, and prompts the operator for confirmation.
+func (o *probeCommand) promptToBegin(cmd *cobra.Command, holder int) error {
 	out, machine := cmd.ErrOrStderr(), clouds.Of(o.Cloud).Noun
 	output.Progress(out, "this moves the live address %s %d times between the %ss %d and %d; each move takes about 10 s, and may interrupt the service",
 		o.IP, 2*o.Rounds, machine, o.between[0], o.between[1])
 	output.Progress(out, "it is at %s %d now, and returns there at the end, also after Ctrl-C", machine, holder)
-	return confirm(cmd, o.yes, "nothing was moved")
+	return promptToContinue(cmd, o.yes, "nothing was moved")
 }

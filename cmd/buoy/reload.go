@@ -23,7 +23,7 @@ Exit status 2: the new configuration was refused, and the old one stays in use. 
 daemon has not answered.`,
 		Example: `  buoy reload || buoy check`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			changed, err := g.client().Reload(cmd.Context())
+			changed, err := g.newClient().Reload(cmd.Context())
 			if refused, ok := errors.AsType[*fsm.RefusedError](err); ok {
 				return &reloadError{refused}
 			}

@@ -19,8 +19,8 @@ import (
 
 // globals are the flags of all commands.
 type globals struct {
-	config string // --config, else BUOY_CONFIG, else the default path
-	socket string // --socket, "" if not given
+	config string // the value of --config, or else of BUOY_CONFIG, or else the default path
+	socket string // the value of --socket; "" if the flag is not given
 }
 
 // newRootCommand returns `buoy` with all its commands.
@@ -36,13 +36,13 @@ a healthy balancer through the cloud's API, and keeps checking.`,
 		Example: `  sudo buoy setup                                  # on each machine
   buoy status --watch`,
 		Version:       version,
-		Args:          usage(unknownCommand),
+		Args:          withUsageError(unknownCommand),
 		RunE:          func(*cobra.Command, []string) error { return nil }, // not reached: unknownCommand always fails
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("config") {
-				return g.checkExists()
+				return g.checkConfigExists()
 			}
 			return nil
 		},
@@ -50,17 +50,18 @@ a healthy balancer through the cloud's API, and keeps checking.`,
 		SuggestionsMinimumDistance: 2,
 		CompletionOptions:          cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
-	root.SetHelpFunc(showHelp)
+	root.SetHelpFunc(printHelp)
 	root.SetUsageTemplate(usageTemplate)
 	root.SetVersionTemplate("buoy {{.Version}}\n")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return &usageError{cmd.CommandPath(), err} })
 	root.PersistentFlags().StringVar(&g.config, "config", g.config, "configuration `file` (env BUOY_CONFIG)")
 	root.PersistentFlags().StringVar(&g.socket, "socket", "", "unix `socket` of the daemon (env BUOY_SOCKET; default: the one in the configuration)")
 	cobra.EnableCommandSorting = false
-	for _, group := range commands(g) {
+	for _, group := range newHelpSections(g) {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 		for _, cmd := range group.commands {
-			cmd.Args, cmd.GroupID = usage(cmd.Args), group.title
+			cmd.Args = withUsageError(cmd.Args)
+			cmd.GroupID = group.title
 			root.AddCommand(cmd)
 		}
 	}
@@ -68,15 +69,15 @@ a healthy balancer through the cloud's API, and keeps checking.`,
 	return root
 }
 
-// section is a part of the list of commands.
-type section struct {
+// helpSection is a group of commands under one title in the help text.
+type helpSection struct {
 	title    string
 	commands []*cobra.Command
 }
 
-// commands returns all commands, in the order of the help text.
-func commands(g *globals) []section {
-	return []section{
+// newHelpSections returns all commands, grouped and ordered as in the help text.
+func newHelpSections(g *globals) []helpSection {
+	return []helpSection{
 		{"Set up", []*cobra.Command{
 			newSetupCommand(g),
 			newInitCommand(g),
@@ -121,8 +122,8 @@ func commands(g *globals) []section {
 	}
 }
 
-// showHelp prints what a command does, and then its usage.
-func showHelp(cmd *cobra.Command, _ []string) {
+// printHelp prints what a command does, and then its usage.
+func printHelp(cmd *cobra.Command, _ []string) {
 	output.Help(cmd.OutOrStdout(), cmp.Or(cmd.Long, cmd.Short)+"\n\n"+cmd.UsageString())
 }
 
@@ -133,33 +134,33 @@ func newHelpCommand() *cobra.Command {
 		Hidden:  true,
 		Example: "  buoy help status",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			of, rest, err := cmd.Root().Find(args)
+			topic, rest, err := cmd.Root().Find(args)
 			if err == nil && len(rest) > 0 {
-				err = unknownCommand(of, rest)
+				err = unknownCommand(topic, rest)
 			}
 			if err != nil {
 				return &usageError{cmd.Root().CommandPath(), err}
 			}
-			return of.Help()
+			return topic.Help()
 		},
 	}
 }
 
-// unknownCommand returns an error for an argument that is not a command, with the most similar command.
+// unknownCommand returns the error for a missing or unknown subcommand. If possible, the error suggests a command.
 func unknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return fmt.Errorf("which command? %s", commandNames(cmd))
+		return fmt.Errorf("which command? %s", formatCommandNames(cmd))
 	}
-	if instead := insteadOf(args[0]); instead != "" && !cmd.HasParent() {
+	if instead := suggestCommand(args[0]); instead != "" && !cmd.HasParent() {
 		return fmt.Errorf("unknown command %q; use %s", args[0], instead)
 	}
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
 		return fmt.Errorf("unknown command %q; did you mean %q?", args[0], near[0])
 	}
-	return fmt.Errorf("unknown command %q; there are %s", args[0], commandNames(cmd))
+	return fmt.Errorf("unknown command %q; there are %s", args[0], formatCommandNames(cmd))
 }
 
-func commandNames(cmd *cobra.Command) string {
+func formatCommandNames(cmd *cobra.Command) string {
 	var names []string
 	for _, c := range cmd.Commands() {
 		if c.IsAvailableCommand() {
@@ -169,16 +170,16 @@ func commandNames(cmd *cobra.Command) string {
 	return strings.Join(names, ", ")
 }
 
-// socketGiven returns the socket from the command line or the environment; "" if neither has one.
-func (g *globals) socketGiven() string { return cmp.Or(g.socket, os.Getenv("BUOY_SOCKET")) }
+// explicitSocket returns the socket that the command line or the environment names, or "" if neither does.
+func (g *globals) explicitSocket() string { return cmp.Or(g.socket, os.Getenv("BUOY_SOCKET")) }
 
-// client returns a client of the local daemon.
-func (g *globals) client() *api.Local {
-	if given := g.socketGiven(); given != "" {
+// newClient returns a client of the local daemon.
+func (g *globals) newClient() *api.Local {
+	if given := g.explicitSocket(); given != "" {
 		return api.NewLocal(given)
 	}
 	l := api.NewLocal(g.configuredSocket())
-	if g.notSetUp() {
+	if g.needsSetup() {
 		l.Absent = errNotSetUp
 	}
 	return l
@@ -189,18 +190,20 @@ var (
 	emptyListen = regexp.MustCompile(`(?m)^ +listen: *(#.*)?$`)
 )
 
-// notSetUp reports whether there is no configuration yet, or only that of the package, which lacks this machine's address.
-func (g *globals) notSetUp() bool {
+// needsSetup reports whether this machine has no configuration yet, or only the package's template, in which node.listen
+// is empty.
+func (g *globals) needsSetup() bool {
 	text, err := textfile.Read(g.config, textfile.MaxConfig)
 	return errors.Is(err, fs.ErrNotExist) && g.config == config.DefaultPath || emptyListen.Match(text)
 }
 
-// configuredSocket ignores errors in the configuration, which the operator may not be allowed to read.
+// configuredSocket returns the path of the daemon's socket according to the configuration. It ignores errors, because the
+// operator may not be allowed to read the file.
 func (g *globals) configuredSocket() string {
 	if cfg, err := config.Load(g.config); err == nil {
 		return cfg.Socket
 	}
-	// A mistake elsewhere in the file must not lead to another daemon.
+	// Search the text for the key, so that a mistake elsewhere in the file does not send the command to another daemon.
 	text, _ := textfile.Read(g.config, textfile.MaxConfig)
 	if m := socketLine.FindSubmatch(text); m != nil {
 		return string(m[1])
@@ -208,10 +211,10 @@ func (g *globals) configuredSocket() string {
 	return config.DefaultSocket
 }
 
-// checkSocket returns an error if the socket from the command line or the environment is not that of a daemon: it is
-// another file, or it is missing while the configured one exists.
+// checkSocket returns an error if the socket that the command line or the environment names is clearly wrong: the file is
+// no socket, or it is missing while the configured socket exists.
 func (g *globals) checkSocket() error {
-	given, configured := g.socketGiven(), g.configuredSocket()
+	given, configured := g.explicitSocket(), g.configuredSocket()
 	if given == "" {
 		return nil
 	}
@@ -219,7 +222,7 @@ func (g *globals) checkSocket() error {
 	if err == nil && info.Mode()&fs.ModeSocket == 0 {
 		return fmt.Errorf("%s is not a socket", given)
 	}
-	if _, other := os.Stat(configured); errors.Is(err, fs.ErrNotExist) && other == nil {
+	if _, configuredErr := os.Stat(configured); errors.Is(err, fs.ErrNotExist) && configuredErr == nil {
 		return fmt.Errorf("%s does not exist; by %s, the daemon's socket is %s", given, g.config, configured)
 	}
 	return nil
@@ -227,9 +230,9 @@ func (g *globals) checkSocket() error {
 
 var socketLine = regexp.MustCompile(`(?m)^socket:\s*["']?(/[^\s"'#]+)`)
 
-// checkExists returns an error if the configuration from the command line does not exist. Without this check, the
-// daemon at the default socket would answer.
-func (g *globals) checkExists() error {
+// checkConfigExists returns an error if the file that --config names does not exist. Without this check, a mistyped path
+// would send the command to the daemon at the default socket.
+func (g *globals) checkConfigExists() error {
 	if _, err := os.Stat(g.config); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -237,7 +240,7 @@ func (g *globals) checkExists() error {
 	return err
 }
 
-// usageTemplate is cobra's, but with the example at the end.
+// usageTemplate is cobra's default template, with the example moved to the end.
 const usageTemplate = `Usage:{{if .Runnable}}{{if not .HasAvailableSubCommands}}
   {{.UseLine}}{{end}}{{end}}{{if .HasAvailableSubCommands}}
   {{.CommandPath}} [command]{{$all := .Commands}}{{range $group := .Groups}}

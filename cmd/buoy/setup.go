@@ -39,13 +39,14 @@ one, and enables the bridge. Run it on each balancer.`,
 				return &usageError{cmd.CommandPath(), errors.New("--join joins a cluster, and --take-over creates one: use only one")}
 			}
 			if o.Join != "" {
-				if o.Join, err = memberAddress(o.Join); err != nil {
+				o.Join, err = parseMemberAddress(o.Join)
+				if err != nil {
 					return &usageError{cmd.CommandPath(), err}
 				}
 			}
 			s := &setup.Setup{
 				Options: o, Config: g.config, Version: version, Out: cmd.OutOrStdout(), Machine: setup.ThisMachine(),
-				Client:   func() setup.Daemon { return g.client() },
+				Client:   func() setup.Daemon { return g.newClient() },
 				Terminal: prompt.Terminal{In: cmd.InOrStdin(), Out: cmd.ErrOrStderr()},
 			}
 			run := s.Run
@@ -64,8 +65,8 @@ one, and enables the bridge. Run it on each balancer.`,
 	f.StringVar(&o.Name, "name", "", "the `name` of this machine in the cluster (default: its hostname)")
 	f.TextVar(&o.Listen, "listen", netip.Addr{}, "the private `address` of this machine")
 	f.Func("ip", "the floating `IPs` to manage", func(text string) error {
-		for one := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
-			ip, err := netip.ParseAddr(one)
+		for field := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
+			ip, err := netip.ParseAddr(field)
 			if err != nil {
 				return err
 			}

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// otherWords are words that people try first, each with what does it.
-var otherWords = []struct{ words, instead string }{
+// commandSuggestions lists words that people try as commands, each group with the command that does the job.
+var commandSuggestions = []struct{ words, instead string }{
 	{"log logs journal tail events", `"journalctl -u buoy"`},
 	{"start", `"systemctl start buoy"`},
 	{"stop kill shutdown", `"systemctl stop buoy", which moves the address away first`},
@@ -37,9 +37,10 @@ var otherWords = []struct{ words, instead string }{
 	{"stats metrics prometheus", `"curl http://127.0.0.1:7401/metrics"`},
 }
 
-// insteadOf returns what does the work of a word that is no command; "" if that is unknown.
-func insteadOf(word string) string {
-	for _, o := range otherWords {
+// suggestCommand returns the command to use in place of word, which is no command of buoy, or "" if there is no
+// suggestion.
+func suggestCommand(word string) string {
+	for _, o := range commandSuggestions {
 		if slices.Contains(strings.Fields(o.words), strings.ToLower(word)) {
 			return o.instead
 		}

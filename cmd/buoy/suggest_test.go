@@ -16,7 +16,7 @@ func TestOtherWordsLeadToCommands(t *testing.T) {
 		return err == nil && cmd != root && (len(rest) == 0 || !cmd.HasSubCommands())
 	}
 	var seen []string
-	for _, o := range otherWords {
+	for _, o := range commandSuggestions {
 		for _, word := range strings.Fields(o.words) {
 			if exists(word) || slices.Contains(seen, word) {
 				t.Errorf("%s is a command, or there twice", word)
@@ -30,7 +30,7 @@ func TestOtherWordsLeadToCommands(t *testing.T) {
 		}
 	}
 	for _, word := range strings.Fields("logs members failover validate start stop restart failback peers test config promote maintenance") {
-		if insteadOf(word) == "" {
+		if suggestCommand(word) == "" {
 			t.Errorf("nothing is known about %s", word)
 		}
 	}

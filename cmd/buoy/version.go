@@ -11,7 +11,8 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 )
 
-// version is set by the packages' build: -ldflags "-X main.version=1.2.3". Otherwise it is that of the module.
+// version is set when the packages are built, with -ldflags "-X main.version=1.2.3". Otherwise it is the module's
+// version.
 var version string
 
 func init() {
@@ -20,28 +21,29 @@ func init() {
 	}
 	version = "dev"
 	if info, ok := debug.ReadBuildInfo(); ok {
-		version = moduleVersion(info.Main.Version)
+		version = formatModuleVersion(info.Main.Version)
 	}
 }
 
-// moduleVersion returns v, which go has recorded in the program, in the form that the packages use; "dev" if it is none.
-func moduleVersion(v string) string {
+// formatModuleVersion returns v, the version that the go command has recorded in the program, in the form that the
+// packages use. It returns "dev" if no version was recorded.
+func formatModuleVersion(v string) string {
 	if v == "" || v == "(devel)" {
 		return "dev"
 	}
 	return strings.TrimPrefix(v, "v")
 }
 
-// build is what `buoy version --json` prints.
-type build struct {
+// buildInfo is what `buoy version --json` prints.
+type buildInfo struct {
 	Version string `json:"version"`
 	Go      string `json:"go"`
 	Commit  string `json:"commit"`
 	Raft    string `json:"raft"`
 }
 
-func thisBuild() build {
-	b := build{Version: version, Go: runtime.Version()}
+func readBuildInfo() buildInfo {
+	b := buildInfo{Version: version, Go: runtime.Version()}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
@@ -66,7 +68,7 @@ func newVersionCommand() *cobra.Command {
 		Short:   "Print the version",
 		Example: "  buoy version --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			b := thisBuild()
+			b := readBuildInfo()
 			if asJSON {
 				return output.JSON(cmd.OutOrStdout(), b)
 			}
