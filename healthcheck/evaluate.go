@@ -88,7 +88,7 @@ func evaluateAnswers(s socketResult, m monitorResult, softWeight int) Result {
 		return Result{State: SoftFailure, Cause: fsm.CauseSaturated, Output: "saturated: " + s.info.limitReached}
 	case ok || m.requested && (m.answer == answered || s.serves && m.answer == refused):
 		r := Result{Cause: fsm.CauseDataPath, Output: "data path: " + m.text}
-		if m.answer == silent {
+		if m.answer == silent || !ok && m.answer == refused {
 			r.RetryAfter = confirmDelay
 		}
 		return r
