@@ -81,7 +81,7 @@ var memberChanges = []memberChange{
 			lb3.boot()
 		}, "lb3",
 		func(n *Node) error {
-			return n.Members.Until(operatorContext(), "the new address", func() bool { return n.Members.AddressOf(n.cfg.Member.ID) == "10.0.9.9:7400" })
+			return n.Members.WaitUntil(operatorContext(), "the new address", func() bool { return n.Members.AddressOf(n.cfg.Member.ID) == "10.0.9.9:7400" })
 		},
 		[]string{"lb3", "lb1"},
 		[]string{"lb1", "lb2", "lb3"},
@@ -93,7 +93,7 @@ var memberChanges = []memberChange{
 			}
 		}, "lb1",
 		func(n *Node) error {
-			return n.Members.Until(operatorContext(), "a cluster", func() bool { return len(n.Members.Servers()) == 3 })
+			return n.Members.WaitUntil(operatorContext(), "a cluster", func() bool { return len(n.Members.Servers()) == 3 })
 		},
 		[]string{"lb1", "lb2"},
 		[]string{"lb1", "lb2", "lb3"},

@@ -214,7 +214,7 @@ func (l *loop) noteConfirmed(a *address, o fsm.Order, out assigner.Outcome) {
 	}
 	if logged := open.To == o.To && state.HasLoggedMove(open); moved && !logged {
 		// The move is logged before the claim, so that a member that becomes MASTER knows why.
-		tr := o.Moved(l.replica.NameOf(o.To), out.Confirmed)
+		tr := o.ToTransition(l.replica.NameOf(o.To), out.Confirmed)
 		l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Transition: &tr})
 	}
 	if moved || record.Holder != o.To || record.Instance != out.Instance || open.To == o.To {

@@ -69,7 +69,7 @@ func (n *Node) Receive(ctx context.Context, r fsm.Report) error {
 
 func (l *loop) storeReport(r fsm.Report) error {
 	if l.lead == nil {
-		return l.replica.NotLeader()
+		return l.replica.NotLeaderError()
 	}
 	if p := l.lead.peers[r.Member]; p != nil { // otherwise the first probe brings it
 		p.contact.Report = newerReport(p.contact.Report, r)
@@ -138,7 +138,7 @@ func (s *selfReport) update(do func(r *fsm.Report)) (r fsm.Report, changed bool)
 	// A new check has nothing to say yet.
 	sameMissing := len(old.Checks) != len(s.report.Checks) ||
 		slices.EqualFunc(old.Checks, s.report.Checks, func(a, b fsm.Check) bool { return slices.Equal(a.Missing, b.Missing) })
-	sameService := old.Service.Same(s.report.Service)
+	sameService := old.Service.HasSameFaults(s.report.Service)
 	old.Checks, old.Service = s.report.Checks, s.report.Service
 	changed = !sameMissing || !sameService || !reflect.DeepEqual(old, s.report)
 	if changed {

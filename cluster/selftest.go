@@ -37,7 +37,7 @@ func (l *loop) startSelfTestIfDue(now time.Time) {
 	}
 	if now.Before(s.due) {
 		// A node that cannot write tests a new token at once.
-		hasNewToken := l.cfg.Renewed != nil && l.self.faultOf(causeClaim) != "" && l.cfg.Renewed()
+		hasNewToken := l.cfg.PollRenewal != nil && l.self.faultOf(causeClaim) != "" && l.cfg.PollRenewal()
 		if !hasNewToken {
 			return
 		}

@@ -90,7 +90,7 @@ func (n *Node) applyAll(ctx context.Context, commands []fsm.Command) error {
 func (l *loop) findMissingEntries(s fsm.State, now time.Time) []fsm.Command {
 	var out []fsm.Command
 	if s.ClusterID == "" {
-		out = l.Members.Found()
+		out = l.Members.FirstEntries()
 	}
 	addresses := map[string]string{}
 	for _, server := range l.replica.Servers() {

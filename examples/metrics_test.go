@@ -64,8 +64,8 @@ var (
 // scraped is what the member called name shows.
 func scraped(name string) string {
 	m := api.NewMetrics("web", name)
-	m.Quota(func() (left, limit int, known bool) { return 1, 2, true })
-	m.Bridge(func() *fsm.Bridge { return &fsm.Bridge{} })
+	m.RegisterQuota(func() (left, limit int, known bool) { return 1, 2, true })
+	m.RegisterBridge(func() *fsm.Bridge { return &fsm.Bridge{} })
 	w := httptest.NewRecorder()
 	m.Handler(scrapee{name: name}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	return w.Body.String()

@@ -11,7 +11,7 @@ import (
 func TestEveryConfigurationCanBeShared(t *testing.T) {
 	for _, path := range configurations(t) {
 		member := load(t, path)
-		text, err := config.Compose(member.Share(member.Node.Role, true).Text, config.Own{Node: member.Node})
+		text, err := config.Compose(member.Share(member.Node.Role, true).Text, config.MachineSettings{Node: member.Node})
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", path, err, text)
 		}
@@ -26,7 +26,7 @@ func TestEveryConfigurationCanBeShared(t *testing.T) {
 		if !reflect.DeepEqual(got, member) {
 			t.Errorf("%s: got %+v\nfrom\n%s", path, got, text)
 		}
-		if text, err = config.Compose(member.Share(config.RoleWitness, true).Text, config.Own{Node: config.Node{Listen: member.Node.Listen, Role: config.RoleWitness}}); err != nil {
+		if text, err = config.Compose(member.Share(config.RoleWitness, true).Text, config.MachineSettings{Node: config.Node{Listen: member.Node.Listen, Role: config.RoleWitness}}); err != nil {
 			t.Errorf("%s, for a witness: %v\n%s", path, err, text)
 		}
 	}

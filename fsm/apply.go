@@ -202,7 +202,7 @@ func (s *State) putClaim(h Holding) Applied {
 // putTransition appends t to the history, unless the history has that move already. A leader that gets no answer to its
 // proposal may propose a move twice.
 func (s *State) putTransition(t Transition) {
-	if slices.ContainsFunc(s.Transitions, t.Is) {
+	if slices.ContainsFunc(s.Transitions, t.IsSameMove) {
 		return
 	}
 	kept := s.Transitions[max(0, len(s.Transitions)-MaxTransitions+1):]

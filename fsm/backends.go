@@ -126,9 +126,9 @@ func (s *Service) merge(other Service) {
 	}
 }
 
-// Same reports whether s and other have the same faults. It ignores the sizes and the working backends, because they change
+// HasSameFaults reports whether s and other have the same faults. It ignores the sizes and the working backends, because they change
 // with the traffic and must not make the log grow.
-func (s *Service) Same(other *Service) bool {
+func (s *Service) HasSameFaults(other *Service) bool {
 	if s == nil || other == nil {
 		return s == other
 	}

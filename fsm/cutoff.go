@@ -54,7 +54,7 @@ func wouldServe(c Candidate, addresses []Address) bool {
 	}
 	return !slices.ContainsFunc(addresses, func(a Address) bool {
 		s := a.Reach.enforcedStanding(c.Member.ID)
-		return s.Unreachable != "" || s.Doubtful || slices.Contains(a.Refused, c.Member.ID)
+		return s.Unreachable != "" || s.Inconclusive || slices.Contains(a.Refused, c.Member.ID)
 	})
 }
 

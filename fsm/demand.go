@@ -57,7 +57,7 @@ func (d Demand) Find(name string) (Usage, bool) {
 
 // withReported returns d updated with the backends that the holders have reported. due says that the result differs enough
 // from d to be worth an entry in the log.
-func (d Demand) withReported(reported []Backend, now time.Time) (withReported Demand, due bool) {
+func (d Demand) withReported(reported []Backend, now time.Time) (next Demand, due bool) {
 	age := d.age(d.At, now)
 	usages := d.usagesAfter(age)
 	missed := map[string]bool{}
@@ -67,17 +67,17 @@ func (d Demand) withReported(reported []Backend, now time.Time) (withReported De
 			missed[b.Name] = missed[b.Name] || b.State == BackendBroken && b.Missed
 		}
 	}
-	withReported.At = now.UTC()
+	next.At = now.UTC()
 	for i, u := range slices.SortedFunc(maps.Values(usages), compareLargestFirst) {
-		if i < maxBusiest || missed[u.Name] && len(withReported.Backends) < maxBusiest+maxMissed {
-			withReported.Backends = append(withReported.Backends, u)
+		if i < maxBusiest || missed[u.Name] && len(next.Backends) < maxBusiest+maxMissed {
+			next.Backends = append(next.Backends, u)
 		}
 	}
 	outdated := slices.ContainsFunc(reported, func(b Backend) bool {
-		_, kept := withReported.Find(b.Name)
+		_, kept := next.Find(b.Name)
 		return kept && b.Used && d.isOutdatedFor(b)
 	})
-	return withReported, outdated || len(d.Backends) > 0 && age >= UsedFor
+	return next, outdated || len(d.Backends) > 0 && age >= UsedFor
 }
 
 func compareLargestFirst(a, b Usage) int { return cmp.Or(b.Size-a.Size, cmp.Compare(a.Name, b.Name)) }

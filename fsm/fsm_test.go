@@ -495,7 +495,7 @@ func TestHistoryHasEachAcceptedOrder(t *testing.T) {
 		return Ticket{Epoch: 1, Node: "a", Seq: seq, Life: time.Second, Order: o}
 	}
 	take1, release1, take2 := ticket(1, first), ticket(1, &accepted), ticket(2, second)
-	move := accepted.Moved("b", start.Add(3*time.Millisecond))
+	move := accepted.ToTransition("b", start.Add(3*time.Millisecond))
 	for name, log := range map[string][]Command{
 		"logged": {{Ticket: &take1}, {Release: &release1}, {Transition: &move}, {Ticket: &take2}},
 		"before": {{Ticket: &take1}, {Release: &release1}, {Ticket: &take2}},

@@ -55,9 +55,9 @@ var moveCodes = map[Code]Code{
 	ReasonServesBetter: ReasonDegraded,
 }
 
-// Move returns the code under which a move for this reason is recorded. If the holder is not eligible, the code says why it
+// MoveCode returns the code under which a move for this reason is recorded. If the holder is not eligible, the code says why it
 // is not.
-func (r Reason) Move() Code {
+func (r Reason) MoveCode() Code {
 	code := r.Code
 	if code == ReasonIneligible {
 		code = r.Cause

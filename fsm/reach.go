@@ -40,9 +40,9 @@ type Standing struct {
 	Lossy string
 	// Answers says that probes of the balancer get good answers.
 	Answers bool
-	// Doubtful says that the balancer may be about to turn out unreachable, or has only just recovered. Its fault may be
+	// Inconclusive says that the balancer may be about to turn out unreachable, or has only just recovered. Its fault may be
 	// the same as the holder's.
-	Doubtful bool
+	Inconclusive bool
 	// MayNotPreempt says that the balancer must not take the address from an eligible holder that clients reach.
 	MayNotPreempt bool
 }
@@ -90,9 +90,9 @@ type reachEvaluator struct {
 // evaluateStanding returns whether the clients of the address would reach the balancer c.
 func (j reachEvaluator) evaluateStanding(c Candidate) Standing {
 	fault := c.outsideReport().findKernelFault(j.address.IP)
-	s := Standing{Unreachable: j.lastingKernelFault(c), Doubtful: fault.Cause != ""}
+	s := Standing{Unreachable: j.lastingKernelFault(c), Inconclusive: fault.Cause != ""}
 	s.ByKernel = s.Unreachable != ""
-	s.MayNotPreempt = s.Doubtful && j.hasBalancerWithoutKernelFault()
+	s.MayNotPreempt = s.Inconclusive && j.hasBalancerWithoutKernelFault()
 	for _, port := range c.outsideReport().Ports {
 		j.addPortResults(&s, c, port)
 	}
@@ -126,7 +126,7 @@ func (j reachEvaluator) addPortResults(s *Standing, c Candidate, port uint16) {
 	}
 	if _, proven := j.findProof(ProbePublicAddress, port); proven {
 		s.MayNotPreempt = true
-		s.Doubtful = s.Doubtful || t.bad || !t.reported || j.ownAPIResult(c) == ProbeSilent
+		s.Inconclusive = s.Inconclusive || t.bad || !t.reported || j.ownAPIResult(c) == ProbeSilent
 		if t.isLost() && !j.summarizeProbes(c, ProbeFloatingIP, port).answers {
 			s.Unreachable = cmp.Or(s.Unreachable, "no member gets an answer from "+at.String())
 		}

@@ -49,8 +49,8 @@ func (c Command) setReceivedAt(at time.Time) {
 // Age returns how long ago the move was confirmed.
 func (t Transition) Age(now time.Time) time.Duration { return t.age(t.At, now) }
 
-// Is reports whether other is the same move, even if it was received at another time.
-func (t Transition) Is(other Transition) bool {
+// IsSameMove reports whether other is the same move, even if it was received at another time.
+func (t Transition) IsSameMove(other Transition) bool {
 	return t.IP == other.IP && t.To == other.To && t.Term == other.Term && t.At.Equal(other.At)
 }
 
@@ -62,8 +62,10 @@ func (d Drain) remainingTime(now time.Time) time.Duration {
 // RefusedFor is how long a Refusal counts.
 const RefusedFor = time.Hour
 
-// Counts reports whether the member still ranks last for the address.
-func (r Refusal) Counts(now time.Time) bool { return r.age(r.Until.Add(-RefusedFor), now) < RefusedFor }
+// IsActive reports whether the member still ranks last for the address.
+func (r Refusal) IsActive(now time.Time) bool {
+	return r.age(r.Until.Add(-RefusedFor), now) < RefusedFor
+}
 
 // ByOurClock returns o with At and Accepted converted to this machine's clock. It returns o unchanged if it is not known
 // when the order was received.

@@ -57,7 +57,7 @@ func TestOrderByOurClock(t *testing.T) {
 	}
 	o.Accepted = theirs.Add(time.Second)
 	got := o.ByOurClock()
-	if m := got.Moved("lb2", ours.Add(3*time.Second)); m.Stages.Claim != time.Second || m.Stages.Confirm != 3*time.Second {
+	if m := got.ToTransition("lb2", ours.Add(3*time.Second)); m.Stages.Claim != time.Second || m.Stages.Confirm != 3*time.Second {
 		t.Errorf("stages %+v, want a claim of 1 s and 3 s until it was confirmed", m.Stages)
 	}
 }

@@ -115,7 +115,7 @@ func (s *scenario) commit(entries []Command) {
 
 func describeVerdict(v Verdict) string {
 	parts := []string{"clients are served"}
-	if v.Red() {
+	if v.ClientsGetErrors() {
 		parts = []string{"red"}
 	}
 	if len(v.Failing) > 0 {

@@ -133,7 +133,7 @@ func describeReach(a Address) string {
 			text += fmt.Sprintf("  %s is unreachable (%s)\n", id, standing.Unreachable)
 		case standing.Lossy != "":
 			text += fmt.Sprintf("  %s loses probes\n", id)
-		case standing.Doubtful:
+		case standing.Inconclusive:
 			text += fmt.Sprintf("  %s is doubtful\n", id)
 		}
 	}

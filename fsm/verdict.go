@@ -32,8 +32,10 @@ type Verdict struct {
 	Outranks    bool
 }
 
-// Red reports whether clients get errors.
-func (v Verdict) Red() bool { return v.Dead || v.NoServer || v.Stopped || len(v.Failing) > 0 }
+// ClientsGetErrors reports whether clients get errors.
+func (v Verdict) ClientsGetErrors() bool {
+	return v.Dead || v.NoServer || v.Stopped || len(v.Failing) > 0
+}
 
 // JudgeService returns a Verdict for each address of v. It is pure, and weighs a standby by the same function as Place.
 func JudgeService(v View, now time.Time) []Verdict {

@@ -44,8 +44,8 @@ type Result struct {
 	// Certain is set if a hard failure needs no confirmation: the check then fails at once instead of after Fall results.
 	Certain bool
 
-	// Doubtful is set if a hard failure does not count, because the machine may only be busy or HAProxy may be reloading.
-	Doubtful bool
+	// Inconclusive is set if a hard failure does not count, because the machine may only be busy or HAProxy may be reloading.
+	Inconclusive bool
 
 	// EndedAt is when the process ended, if that was observed.
 	EndedAt time.Time

@@ -63,7 +63,7 @@ func evaluateAnswers(s socketResult, m monitorResult, softWeight int) Result {
 	saturated := s.info.limitReached != "" && (m.answer == silent || m.answer == cut)
 	switch {
 	case ok && s.info.stopping:
-		return Result{Cause: fsm.CauseStopping, Doubtful: s.info.reloading, Output: fmt.Sprintf("stopping: process %d accepts no new work", s.info.pid)}
+		return Result{Cause: fsm.CauseStopping, Inconclusive: s.info.reloading, Output: fmt.Sprintf("stopping: process %d accepts no new work", s.info.pid)}
 	case ok && m.status == http.StatusServiceUnavailable && s.info.servers.Up: // clients may not need the backend that `monitor fail` tests
 		return Result{
 			State: SoftFailure, Cause: fsm.CauseMonitorFail, Weight: softWeight,

@@ -86,7 +86,7 @@ func (t tracker) isUndecided() bool { return t.failuresLeft > 0 }
 // retryDelay returns the time until the next run after r, or 0 if the regular interval applies.
 func (t tracker) retryDelay(r Result) time.Duration {
 	switch {
-	case r.Doubtful:
+	case r.Inconclusive:
 		return r.RetryAfter
 	case t.isUndecided():
 		return undecidedInterval
@@ -98,7 +98,7 @@ func (t tracker) retryDelay(r Result) time.Duration {
 
 // applyResult returns the tracker after the result r of a run that ended at now.
 func (t tracker) applyResult(r Result, now time.Time) tracker {
-	if r.Doubtful {
+	if r.Inconclusive {
 		return t
 	}
 	t.count = t.nextCount(r)

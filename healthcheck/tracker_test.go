@@ -17,7 +17,7 @@ func feed(tr tracker, results string) (tracker, string) {
 	for i, c := range results {
 		r := Result{State: Healthy}
 		if c != 'g' {
-			r = Result{State: HardFailure, Certain: c == 'n', Doubtful: c == 'd'}
+			r = Result{State: HardFailure, Certain: c == 'n', Inconclusive: c == 'd'}
 		}
 		tr = tr.applyResult(r, t0.Add(time.Duration(i)*time.Second))
 		if tr.isPassing() {

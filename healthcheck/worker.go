@@ -32,7 +32,7 @@ func (h *HAProxy) findWorker(s socketResult) socketResult {
 		return s
 	}
 	defer sockets.Close()
-	open, _ := sockets.Open(h.listeners)
+	open, _ := sockets.IsAnyListening(h.listeners)
 	serves := open && h.worker.isRunning() && !isSuspended(proc.Of(h.worker.pid))
 	end, _ := h.worker.exitTime()
 	recent := time.Since(h.seenAt) < socketInterval || time.Since(end) < socketInterval

@@ -58,14 +58,14 @@ func (e *APIError) Error() string {
 // Unwrap returns the reason.
 func (e *APIError) Unwrap() error { return e.Reason }
 
-// Lacks sets the reason to "the token lacks" and what, with the remedy of replacing the token.
-func (e *APIError) Lacks(what string) {
+// SetMissingRight sets the reason to "the token lacks" and what, with the remedy of replacing the token.
+func (e *APIError) SetMissingRight(what string) {
 	e.Reason = remedy.Add(errors.New("the token lacks "+what), "%s", e.tokenRemedy)
 }
 
-// Refused returns the error for an answer whose status is not 2xx. Its class depends on the status alone: the texts
+// NewRefusalError returns the error for an answer whose status is not 2xx. Its class depends on the status alone: the texts
 // are not documented. subject is what the request was about.
-func Refused(r *http.Response, subject, code, message, request string) (*assigner.Error, *APIError) {
+func NewRefusalError(r *http.Response, subject, code, message, request string) (*assigner.Error, *APIError) {
 	e := &APIError{
 		Status:      r.StatusCode,
 		Code:        oneline.Of(code),
@@ -83,7 +83,7 @@ func Refused(r *http.Response, subject, code, message, request string) (*assigne
 	case s == http.StatusUnauthorized:
 		e.Reason = remedy.Add(errors.New("the token is wrong, expired or revoked"), "%s", e.tokenRemedy)
 	case s == http.StatusForbidden:
-		e.Lacks("a right")
+		e.SetMissingRight("a right")
 	case s == http.StatusNotFound:
 		e.Reason = errors.New("this token finds no " + subject)
 	case s == http.StatusUnprocessableEntity || s == http.StatusConflict || s == http.StatusLocked:
@@ -94,16 +94,16 @@ func Refused(r *http.Response, subject, code, message, request string) (*assigne
 	return out, e
 }
 
-// Unanswered returns the error for a request without an answer. The class is Own if the request got no connection, and
+// NewUnansweredError returns the error for a request without an answer. The class is Own if the request got no connection, and
 // otherwise Shared.
-func Unanswered(err error) error {
+func NewUnansweredError(err error) error {
 	if connect, ok := errors.AsType[*ConnectError](err); ok {
 		return &assigner.Error{Class: assigner.Own, Err: connect}
 	}
 	return &assigner.Error{Class: assigner.Shared, Err: err}
 }
 
-// Invalid returns the error for an answer with status 2xx whose content cannot be right.
-func Invalid(format string, args ...any) error {
+// NewInvalidAnswerError returns the error for an answer with status 2xx whose content cannot be right.
+func NewInvalidAnswerError(format string, args ...any) error {
 	return assigner.Errorf(assigner.Shared, "unexpected answer from the API: "+format, args...)
 }

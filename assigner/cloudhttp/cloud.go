@@ -114,8 +114,8 @@ func (c *Cloud) Close() {
 	c.Metadata.Client.CloseIdleConnections()
 }
 
-// Renewed reports whether the token was replaced since the last call; see [TokenFile.Renewed].
-func (c *Cloud) Renewed() bool { return c.Token.Renewed() }
+// PollRenewal reports whether the token was replaced since the last call; see [TokenFile.PollRenewal].
+func (c *Cloud) PollRenewal() bool { return c.Token.PollRenewal() }
 
 // Self returns this machine's ID as text.
 func (c *Cloud) Self(ctx context.Context) (string, error) {
@@ -147,9 +147,9 @@ func (c *Cloud) KnownID() int64 { return c.self.Load() }
 // SetID sets this machine's ID if it is not known yet.
 func (c *Cloud) SetID(id int64) { c.self.CompareAndSwap(0, id) }
 
-// Write calls send, which makes the one request that moves ip to instance and returns the ID of the
+// WriteClaim calls send, which makes the one request that moves ip to instance and returns the ID of the
 // resulting action. check runs before each write to the connection.
-func (c *Cloud) Write(ctx context.Context, ip netip.Addr, instance string, check func() error, send func(ctx context.Context, id int64) (action int64, err error)) (string, error) {
+func (c *Cloud) WriteClaim(ctx context.Context, ip netip.Addr, instance string, check func() error, send func(ctx context.Context, id int64) (action int64, err error)) (string, error) {
 	id, err := strconv.ParseInt(instance, 10, 64)
 	if err != nil || id < 1 {
 		return "", assigner.Errorf(assigner.Own, "%q is not the ID of a machine", instance)
@@ -169,7 +169,7 @@ func (c *Cloud) Write(ctx context.Context, ip netip.Addr, instance string, check
 	case err != nil:
 		return "", err
 	case action < 1:
-		return "", Invalid("the answer to the assign of %s names no action", ip)
+		return "", NewInvalidAnswerError("the answer to the assign of %s names no action", ip)
 	}
 	return strconv.FormatInt(action, 10), nil
 }

@@ -32,7 +32,7 @@ func TestRenewed(t *testing.T) {
 		if step.text != "" {
 			replace(step.text)
 		}
-		if got := token.Renewed(); got != step.want {
+		if got := token.PollRenewal(); got != step.want {
 			t.Errorf("after %q: %v", step.text, got)
 		}
 	}

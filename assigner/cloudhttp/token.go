@@ -41,7 +41,7 @@ type TokenFile struct {
 	info       fs.FileInfo // the file's state when it was last read; nil if the file was missing
 	generation uint64      // counts the tokens, from 1
 
-	reported atomic.Uint64 // how many tokens had been replaced at the last call of Renewed
+	reported atomic.Uint64 // how many tokens had been replaced at the last call of PollRenewal
 }
 
 // openToken returns the token of o. Each error wraps a [*textfile.Error].
@@ -85,8 +85,8 @@ func (t *TokenFile) Generation() uint64 {
 	return t.generation
 }
 
-// Renewed reports whether the token was replaced since the last call of Renewed or, at the first call, since the start.
-func (t *TokenFile) Renewed() bool {
+// PollRenewal reports whether the token was replaced since the last call of PollRenewal or, at the first call, since the start.
+func (t *TokenFile) PollRenewal() bool {
 	t.refreshToken()
 	replaced := t.Generation() - 1
 	return t.reported.Swap(replaced) != replaced

@@ -32,7 +32,7 @@ const (
 // Dial has the type of [net.Dialer.DialContext].
 type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// newTokenHeader is added to each answer. It says how to replace the token, for [Refused].
+// newTokenHeader is added to each answer. It says how to replace the token, for [NewRefusalError].
 const newTokenHeader = "Buoy-New-Token"
 
 // Transport sends the requests of a cloud's SDK, with the token and a User-Agent. Reads keep to the rate

@@ -59,7 +59,7 @@ func (p *Provider) Addresses(ctx context.Context) ([]assigner.Address, error) {
 	for _, r := range all {
 		a := assigner.Address{IP: r.parseIP(), Region: oneline.Of(r.region), Here: r.region == region}
 		if !a.IP.IsValid() {
-			return nil, cloudhttp.Invalid("the list of reserved IPs contains %q", oneline.Of(r.ip))
+			return nil, cloudhttp.NewInvalidAnswerError("the list of reserved IPs contains %q", oneline.Of(r.ip))
 		}
 		if r.droplet != nil {
 			a.Holder = strconv.Itoa(r.droplet.ID)
@@ -82,5 +82,5 @@ func listAllAddresses(ctx context.Context, f familyAPI) (all []*reservation, err
 			return all, nil
 		}
 	}
-	return nil, cloudhttp.Invalid("the list of reserved IPs has more than %d pages", maxPages)
+	return nil, cloudhttp.NewInvalidAnswerError("the list of reserved IPs has more than %d pages", maxPages)
 }

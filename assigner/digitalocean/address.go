@@ -82,13 +82,13 @@ func (p *Provider) readReservation(ctx context.Context, ip netip.Addr) (*reserva
 		}
 		return nil, err
 	case r == nil:
-		return nil, cloudhttp.Invalid("the answer about reserved IP %s is empty", ip)
+		return nil, cloudhttp.NewInvalidAnswerError("the answer about reserved IP %s is empty", ip)
 	case r.parseIP() != ip:
-		return nil, cloudhttp.Invalid("reserved IP %s was asked for, the answer is about %q", ip, oneline.Of(r.ip))
+		return nil, cloudhttp.NewInvalidAnswerError("reserved IP %s was asked for, the answer is about %q", ip, oneline.Of(r.ip))
 	case r.droplet == nil:
 		return r, nil
 	case r.droplet.ID < 1:
-		return nil, cloudhttp.Invalid("reserved IP %s is held by a droplet without an ID", ip)
+		return nil, cloudhttp.NewInvalidAnswerError("reserved IP %s is held by a droplet without an ID", ip)
 	}
 	p.seesDroplets.Store(token)
 	return r, nil
@@ -124,7 +124,7 @@ func (p *Provider) Prepare(ctx context.Context, ip netip.Addr, instance string, 
 // Claim requests the address: POST .../{ip}/actions. It returns the ID of DigitalOcean's action.
 func (p *Provider) Claim(ctx context.Context, ip netip.Addr, instance string, check func() error) (string, error) {
 	ip = canonicalIP(ip)
-	return p.Write(ctx, ip, instance, check, func(ctx context.Context, droplet int64) (int64, error) {
+	return p.WriteClaim(ctx, ip, instance, check, func(ctx context.Context, droplet int64) (int64, error) {
 		action, err := p.selectFamilyAPI(ip).assignAddress(ctx, ip.String(), int(droplet))
 		switch {
 		case err != nil:
@@ -151,7 +151,7 @@ func (p *Provider) Pending(ctx context.Context, ip netip.Addr, action string) (b
 		}
 		switch {
 		case a == nil || int64(a.ID) != id:
-			return nil, cloudhttp.Invalid("action %d was asked for, the answer is about another or none", id)
+			return nil, cloudhttp.NewInvalidAnswerError("action %d was asked for, the answer is about another or none", id)
 		case a.Status == godo.ActionInProgress:
 			return &cloudhttp.Action{Running: true}, nil
 		case hasEnded(*a):

@@ -19,9 +19,9 @@ import (
 func classifyError(subject string, err error) error {
 	refused, ok := errors.AsType[*godo.ErrorResponse](err)
 	if !ok || refused.Response == nil {
-		return cloudhttp.Unanswered(err)
+		return cloudhttp.NewUnansweredError(err)
 	}
-	out, e := cloudhttp.Refused(refused.Response, subject, "", refused.Message, refused.RequestID)
+	out, e := cloudhttp.NewRefusalError(refused.Response, subject, "", refused.Message, refused.RequestID)
 	if e.Status == http.StatusTooManyRequests {
 		out.RetryAfter = max(retryAfter(refused.Response.Header), time.Second)
 	}
@@ -32,7 +32,7 @@ func classifyError(subject string, err error) error {
 func explainMissingScope(scope string, err error) error {
 	if e, ok := errors.AsType[*cloudhttp.APIError](err); ok && e.Status == http.StatusForbidden {
 		e.Scope = scope
-		e.Lacks("the scope " + scope)
+		e.SetMissingRight("the scope " + scope)
 	}
 	return err
 }

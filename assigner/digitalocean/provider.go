@@ -99,7 +99,7 @@ func (p *Provider) readDroplet(ctx context.Context, id int64) (*godo.Droplet, er
 		return nil, explainMissingScope("droplet:read", classifyError(fmt.Sprintf("droplet %d", id), err))
 	}
 	if droplet == nil || int64(droplet.ID) != id {
-		return nil, cloudhttp.Invalid("droplet %d was asked for, the answer is about another or none", id)
+		return nil, cloudhttp.NewInvalidAnswerError("droplet %d was asked for, the answer is about another or none", id)
 	}
 	p.seesDroplets.Store(token)
 	return droplet, nil

@@ -23,7 +23,7 @@
 //
 // `buoy probe` measures that behaviour on a real account. Enter its results here:
 //
-//   - "action no longer in progress" is Options.Latency. The Claimer waits for followWait.
+//   - "action no longer in progress" is Options.Latency. The Claimer waits for followTimeout.
 //   - "GET shows the new holder", minus that, is Options.ReadLag. buoy waits for settleTime (assigner/move.go).
 //   - "metadata here shows it", minus the time of the holder, is Options.MetadataLag: what hints can save.
 //   - "while it moves, GET shows" is Options.PendingView.

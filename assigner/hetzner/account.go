@@ -65,7 +65,7 @@ func (p *Provider) Addresses(ctx context.Context) (out []assigner.Address, err e
 	for _, f := range all {
 		a := assigner.Address{IP: usableIP(f), Region: networkZone(f.HomeLocation), Blocked: f.Blocked}
 		if !a.IP.IsValid() {
-			return nil, cloudhttp.Invalid("floating IP %d has no address", f.ID)
+			return nil, cloudhttp.NewInvalidAnswerError("floating IP %d has no address", f.ID)
 		}
 		a.Here = a.Region != "" && a.Region == networkZone(server.Location)
 		if f.Server != nil {

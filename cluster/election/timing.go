@@ -34,8 +34,8 @@ func (t Timing) FirstAnswer() time.Duration {
 // Probe is how long a member has to answer a probe.
 func (t Timing) Probe() time.Duration { return max(500*time.Millisecond, t.FirstAnswer()) }
 
-// Check is how long one probe of a suspected member waits for the answer.
-func (t Timing) Check() time.Duration { return t.Lease / 3 }
+// SuspectProbe is how long one probe of a suspected member waits for the answer.
+func (t Timing) SuspectProbe() time.Duration { return t.Lease / 3 }
 
 // campaignStagger is how long each candidate waits for the next better candidate, whose request for votes must arrive first.
 // Two candidates that stand at the same time split the votes.

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Accepts connects to the member at address, and returns an error unless the member accepts id as part of its cluster.
-func Accepts(ctx context.Context, id *Identity, address string) error {
+// CheckAccepted connects to the member at address, and returns an error unless the member accepts id as part of its cluster.
+func CheckAccepted(ctx context.Context, id *Identity, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	c, err := (&Port{identity: id}).connectAndGreet(ctx, protoAPI, address, "")

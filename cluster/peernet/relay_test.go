@@ -24,7 +24,7 @@ func members(t *testing.T, n int) (all []*testPort, asked *atomic.Int64) {
 			asked.Add(1)
 			from := map[string]raft.ServerAddress{}
 			for _, other := range all {
-				for _, name := range other.Invited() {
+				for _, name := range other.CodeNames() {
 					if other != p {
 						from[name] = StreamAddress(other.identity.serverID, other.addr)
 					}

@@ -82,9 +82,9 @@ func (r *Replica) loggedAddress(s raft.Server) string {
 	return cmp.Or(atStart, r.FSM.Address(id), joined)
 }
 
-// Moved overrides the address of the member id, which has answered at the new address. The leader later writes that address
+// OverrideAddress overrides the address of the member id, which has answered at the new address. The leader later writes that address
 // to the log. Moved returns the former address, and whether the new address differs from it.
-func (r *Replica) Moved(id, address string) (was string, moved bool) {
+func (r *Replica) OverrideAddress(id, address string) (was string, moved bool) {
 	for _, s := range r.configuredServers() {
 		if string(s.ID) != id {
 			continue

@@ -30,8 +30,8 @@ func NewStoreTimes(boot string) *StoreTimes {
 	return &StoreTimes{boot: boot, foreignStoredAt: time.Now()}
 }
 
-// Log wraps l, so that s learns when entries are stored. The result must be the outermost LogStore.
-func (s *StoreTimes) Log(l raft.LogStore) raft.LogStore { return &logStore{l, s} }
+// WrapLogStore wraps l, so that s learns when entries are stored. The result must be the outermost LogStore.
+func (s *StoreTimes) WrapLogStore(l raft.LogStore) raft.LogStore { return &logStore{l, s} }
 
 // noteCommand records that c was stored at now, if its age matters.
 func (s *StoreTimes) noteCommand(c fsm.Command, now time.Time) {
@@ -69,8 +69,8 @@ func (s *StoreTimes) foreignTicket() (at time.Time, life time.Duration) {
 	return s.foreignStoredAt, s.foreignLifetime
 }
 
-// SinceSilent returns how long ago the newest order was stored whose former holder did not answer.
-func (s *StoreTimes) SinceSilent() time.Duration {
+// SinceSilentOrder returns how long ago the newest order was stored whose former holder did not answer.
+func (s *StoreTimes) SinceSilentOrder() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Since(s.silentOrderStoredAt)

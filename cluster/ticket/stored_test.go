@@ -39,7 +39,7 @@ func TestSeen(t *testing.T) {
 				start := time.Now()
 				seen := NewStoreTimes("this process")
 				time.Sleep(time.Minute)
-				store := seen.Log(raft.NewInmemStore())
+				store := seen.WrapLogStore(raft.NewInmemStore())
 				if err := store.StoreLog(tc.log); err != nil {
 					t.Fatal(err)
 				}
@@ -58,7 +58,7 @@ func TestSeen(t *testing.T) {
 func TestSeenNeverGoesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		seen := NewStoreTimes("this process")
-		store := seen.Log(raft.NewInmemStore())
+		store := seen.WrapLogStore(raft.NewInmemStore())
 		time.Sleep(time.Minute)
 		for i, life := range []time.Duration{3 * time.Second, time.Second} {
 			if err := store.StoreLog(entry(t, uint64(i+1), 5, fsm.Command{Ticket: &fsm.Ticket{Epoch: 5, Node: "lb2-id", Life: life}})); err != nil {
@@ -70,7 +70,7 @@ func TestSeenNeverGoesBack(t *testing.T) {
 		if err := store.DeleteRange(1, 2); err != nil { // truncated by another leader
 			t.Fatal(err)
 		}
-		full := seen.Log(fullDisk{})
+		full := seen.WrapLogStore(fullDisk{})
 		if err := full.StoreLog(entry(t, 1, 6, fsm.Command{Ticket: &fsm.Ticket{Epoch: 6, Node: "lb2-id"}})); err == nil {
 			t.Fatal("the error of the disk was lost")
 		}

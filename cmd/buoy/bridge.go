@@ -31,7 +31,7 @@ machine. Its guide is /usr/share/doc/buoy/docs/bridge.md.`,
 			if err != nil {
 				return err
 			}
-			daemon.SaveWakeups()
+			daemon.ReduceWakeups()
 			lines := daemon.NewLogQueue(cmd.ErrOrStderr())
 			cmd.Root().SetErr(lines) // The error that ends the command goes through the queue too.
 			out := daemon.ForJournal(lines)

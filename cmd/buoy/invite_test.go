@@ -33,7 +33,7 @@ func cmdRedeem(ts *testscript.TestScript, neg bool, args []string) {
 	dir := ts.MkAbs("new")
 	ts.Check(os.RemoveAll(dir))
 	ts.Check(os.Mkdir(dir, 0o700))
-	text, err := config.Compose(answer.Config, config.Own{Node: config.Node{
+	text, err := config.Compose(answer.Config, config.MachineSettings{Node: config.Node{
 		ID: "new", Listen: netip.MustParseAddrPort("127.0.0.1:7400"), Role: args[2], DataDir: filepath.Join(dir, "data"),
 	}})
 	ts.Check(err)

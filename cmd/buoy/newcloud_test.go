@@ -53,7 +53,7 @@ func (p acme) Holder(ctx context.Context, ip netip.Addr) (assigner.Holding, erro
 }
 
 func (p acme) Claim(ctx context.Context, ip netip.Addr, instance string, check func() error) (string, error) {
-	return p.Write(ctx, ip, instance, check, func(ctx context.Context, _ int64) (int64, error) {
+	return p.WriteClaim(ctx, ip, instance, check, func(ctx context.Context, _ int64) (int64, error) {
 		_, err := p.call(ctx, http.MethodPost, ip, instance)
 		return 1, err
 	})
@@ -73,11 +73,11 @@ func (p acme) call(ctx context.Context, method string, ip netip.Addr, body strin
 	}
 	resp, err := p.Client.Do(req)
 	if err != nil {
-		return "", cloudhttp.Unanswered(err)
+		return "", cloudhttp.NewUnansweredError(err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		refused, _ := cloudhttp.Refused(resp, ip.String(), "", "", "")
+		refused, _ := cloudhttp.NewRefusalError(resp, ip.String(), "", "", "")
 		return "", refused
 	}
 	box, err := io.ReadAll(resp.Body)

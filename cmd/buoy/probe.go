@@ -122,7 +122,7 @@ func (o *probeCommand) run(cmd *cobra.Command, daemon *api.Local) (err error) {
 		return err
 	}
 	o.Between = [2]int(o.between)
-	o.Patience = probeMoveTimeout
+	o.EffectTimeout = probeMoveTimeout
 	o.UserAgent = "buoy/" + version + " (probe)"
 	o.Version = version
 	o.Progress = func(format string, args ...any) { output.Progress(cmd.ErrOrStderr(), format, args...) }
@@ -157,7 +157,7 @@ func (o *probeCommand) locateMachine(ctx context.Context) (here probe.Machine, e
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
 	c := &config.Config{FloatingIPs: []netip.Addr{o.IP}, Provider: config.Provider{Kind: o.Cloud, Cloud: &config.Cloud{MetadataURL: o.MetadataURL}}}
-	provider, err := wiring.Metadata(c.Provider)
+	provider, err := wiring.NewMetadataProvider(c.Provider)
 	if err != nil {
 		return here, err
 	}
@@ -174,7 +174,7 @@ func (o *probeCommand) locateMachine(ctx context.Context) (here probe.Machine, e
 			here.API = at
 		}
 	}
-	here.Arrival = localAddrs[0]
+	here.LocalAddr = localAddrs[0]
 	here.ID, err = strconv.Atoi(id)
 	return here, err
 }

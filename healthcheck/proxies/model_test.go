@@ -187,7 +187,7 @@ func (w *world) decide() {
 		w.fail("a move lowers the answers from %d to %d a second", before, after)
 	}
 	w.state.Transitions = append(w.state.Transitions, fsm.Transition{
-		At: w.now(), IP: address, From: w.holder.member.Name, To: p.Member, Code: p.Reason.Move(), Failure: p.Reason.Failure,
+		At: w.now(), IP: address, From: w.holder.member.Name, To: p.Member, Code: p.Reason.MoveCode(), Failure: p.Reason.Failure,
 	})
 	w.holder = to
 }
@@ -219,11 +219,11 @@ func (w *world) localFaults() {
 	complete := slices.ContainsFunc(w.balancers, func(b *balancer) bool { return w.answered(b) == all })
 	verdict := fsm.JudgeService(w.view(), w.now())[0]
 	shut := slices.ContainsFunc(w.sites, func(site string) bool { return w.holder.backend(site).maintenance })
-	explained := verdict.Red() && verdict.Reason.Code == fsm.ReasonFailedTrial || shut && len(verdict.Errors) > 0
+	explained := verdict.ClientsGetErrors() && verdict.Reason.Code == fsm.ReasonFailedTrial || shut && len(verdict.Errors) > 0
 	if w.answered(w.holder) == 0 && complete && !explained {
 		w.fail("%s answers no client, and another balancer would answer all: %+v", w.holder.member.Name, verdict)
 	}
-	if w.answered(w.holder) == all && verdict.Red() {
+	if w.answered(w.holder) == all && verdict.ClientsGetErrors() {
 		w.fail("all clients are served, and the status is red: %+v", verdict)
 	}
 }

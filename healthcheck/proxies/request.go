@@ -80,9 +80,9 @@ func intervalForCost(cost time.Duration, share float64) time.Duration {
 	return max(Interval, time.Duration(float64(cost)/share))
 }
 
-// FrontendsPause returns the interval between two requests for the frontends alone. It grows with the number of frontends
+// FrontendsInterval returns the interval between two requests for the frontends alone. It grows with the number of frontends
 // in f.
-func FrontendsPause(f Frontends) time.Duration {
+func FrontendsInterval(f Frontends) time.Duration {
 	return intervalForCost(time.Duration(len(f.Open)+len(f.Shut))*proxyCost, maxCPUShare/10)
 }
 

@@ -117,9 +117,9 @@ func (m *Metrics) CountClaim(o ClaimOutcome, took time.Duration) {
 	}
 }
 
-// Quota adds the metrics of the cloud API's hourly limit and of the requests that are left. read reports known as false
+// RegisterQuota adds the metrics of the cloud API's hourly limit and of the requests that are left. read reports known as false
 // until the cloud has named them. Quota may be called once.
-func (m *Metrics) Quota(read func() (left, limit int, known bool)) {
+func (m *Metrics) RegisterQuota(read func() (left, limit int, known bool)) {
 	m.registerer.MustRegister(collector(func(s metricWriter) {
 		if left, limit, known := read(); known {
 			s.writeGauge("api_requests_remaining", "API requests that the token has left in this hour, according to the cloud's last answer.", float64(left))
@@ -128,9 +128,9 @@ func (m *Metrics) Quota(read func() (left, limit int, known bool)) {
 	}))
 }
 
-// Bridge adds the metrics of how much the bridge on this machine was used. read returns nil while no bridge runs. Bridge
+// RegisterBridge adds the metrics of how much the bridge on this machine was used. read returns nil while no bridge runs. Bridge
 // may be called once.
-func (m *Metrics) Bridge(read func() *fsm.Bridge) {
+func (m *Metrics) RegisterBridge(read func() *fsm.Bridge) {
 	m.registerer.MustRegister(collector(func(s metricWriter) {
 		if b := read(); b != nil {
 			s.writeCounter("bridge_switched_on_total", "Times that the bridge on this machine was switched on, since it was started.", float64(b.Times))

@@ -256,7 +256,7 @@ func TestMovesAreCounted(t *testing.T) {
 func TestQuotaOfTheCloud(t *testing.T) {
 	for want, known := range map[string]bool{"buoy_api_requests_remaining{cluster=\"web\",node=\"lb1\"} 4711\n": true, "": false} {
 		m := api.NewMetrics("web", "lb1")
-		m.Quota(func() (left, limit int, ok bool) { return 4711, 5000, known })
+		m.RegisterQuota(func() (left, limit int, ok bool) { return 4711, 5000, known })
 		if text := body(t, scrape(t, m, threeNodes())); !strings.Contains(text, want) || strings.Contains(text, "api_requests") != known {
 			t.Errorf("known %v: want %q", known, want)
 		}
@@ -267,7 +267,7 @@ func TestQuotaOfTheCloud(t *testing.T) {
 func TestUseOfTheBridge(t *testing.T) {
 	m := api.NewMetrics("web", "lb1")
 	var last *fsm.Bridge
-	m.Bridge(func() *fsm.Bridge { return last })
+	m.RegisterBridge(func() *fsm.Bridge { return last })
 	url := scrape(t, m, threeNodes())
 	counters := []string{"buoy_bridge_on_seconds_total", "buoy_bridge_switched_on_total"}
 	if err := testutil.ScrapeAndCompare(url, strings.NewReader(""), counters...); err != nil {

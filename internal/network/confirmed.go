@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Confirmed returns how many bytes of c the peer has acknowledged, and whether the peer has closed its side of the
+// AckedBytes returns how many bytes of c the peer has acknowledged, and whether the peer has closed its side of the
 // connection.
-func Confirmed(c *net.TCPConn) (bytes int, ended bool, err error) {
+func AckedBytes(c *net.TCPConn) (bytes int, ended bool, err error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return 0, false, err

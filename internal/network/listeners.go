@@ -51,8 +51,8 @@ func (s *Sockets) Listeners(pid int) ([]netip.AddrPort, error) {
 	return s.findListeners(func(o socketOwner) bool { return files[o.inode] })
 }
 
-// Open reports whether a program listens at one of these addresses, which Listeners has returned.
-func (s *Sockets) Open(addresses []netip.AddrPort) (bool, error) {
+// IsAnyListening reports whether a program listens at one of these addresses, which Listeners has returned.
+func (s *Sockets) IsAnyListening(addresses []netip.AddrPort) (bool, error) {
 	all, err := s.findListeners(func(socketOwner) bool { return true })
 	return slices.ContainsFunc(addresses, func(a netip.AddrPort) bool { return slices.Contains(all, a) }), err
 }

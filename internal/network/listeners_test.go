@@ -52,10 +52,10 @@ func TestListeners(t *testing.T) {
 	if found, err := s.Listeners(other.Process.Pid); len(found) > 0 || err != nil {
 		t.Errorf("of sleep, which does not listen: %v, %v", found, err)
 	}
-	if open, err := s.Open(want[:1]); !open || err != nil {
+	if open, err := s.IsAnyListening(want[:1]); !open || err != nil {
 		t.Errorf("nobody listens at %v: %v", want[:1], err)
 	}
-	if open, err := s.Open([]netip.AddrPort{netip.AddrPortFrom(want[0].Addr(), 1)}); open || err != nil {
+	if open, err := s.IsAnyListening([]netip.AddrPort{netip.AddrPortFrom(want[0].Addr(), 1)}); open || err != nil {
 		t.Errorf("somebody listens at port 1: %v", err)
 	}
 }

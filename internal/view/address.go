@@ -119,17 +119,17 @@ type Stages struct {
 	Total   float64 `json:"total"`
 }
 
-// NewTransition returns t as people and scripts see it.
-func NewTransition(t fsm.Transition) Transition {
+// newTransition returns t as people and scripts see it.
+func newTransition(t fsm.Transition) Transition {
 	return Transition{
 		At: t.At.UTC(), IP: t.IP, From: t.From, To: t.To, Reason: t.Reason,
 		StagesMS: Stages{
-			Detect:  Millis(t.Stages.Detect),
-			Elect:   Millis(t.Stages.Elect),
-			Bridge:  Millis(t.Stages.Bridge),
-			Claim:   Millis(t.Stages.Claim),
-			Confirm: Millis(t.Stages.Confirm),
-			Total:   Millis(t.Stages.Total()),
+			Detect:  RoundToMillis(t.Stages.Detect),
+			Elect:   RoundToMillis(t.Stages.Elect),
+			Bridge:  RoundToMillis(t.Stages.Bridge),
+			Claim:   RoundToMillis(t.Stages.Claim),
+			Confirm: RoundToMillis(t.Stages.Confirm),
+			Total:   RoundToMillis(t.Stages.Total()),
 		},
 	}
 }
@@ -138,7 +138,7 @@ func NewTransition(t fsm.Transition) Transition {
 func (s Status) Moves() []Transition {
 	moves := make([]Transition, 0, len(s.History))
 	for _, t := range s.History {
-		moves = append(moves, NewTransition(t))
+		moves = append(moves, newTransition(t))
 	}
 	return moves
 }
@@ -151,8 +151,8 @@ func (s Status) LastMove() *fsm.Transition {
 	return &s.History[len(s.History)-1]
 }
 
-// Millis returns d in milliseconds, rounded to a tenth.
-func Millis(d time.Duration) float64 {
+// RoundToMillis returns d in milliseconds, rounded to a tenth.
+func RoundToMillis(d time.Duration) float64 {
 	return math.Round(float64(d)/float64(100*time.Microsecond)) / 10
 }
 

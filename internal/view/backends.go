@@ -79,7 +79,7 @@ func describeErrors(v fsm.Verdict) string {
 	return strings.Join(faults, " and ") + ", and its clients get errors"
 }
 
-// remedyForErrors returns what to do on a holder whose clients get errors. v.Red must be true.
+// remedyForErrors returns what to do on a holder whose clients get errors. v.ClientsGetErrors must be true.
 func remedyForErrors(v fsm.Verdict, holder Member) string {
 	switch {
 	case v.Dead:

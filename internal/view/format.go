@@ -256,9 +256,9 @@ func (s Status) VerifiedText(ip Address) string {
 	return "not verified yet"
 }
 
-// HereText returns since when and for how long the holder has had ip, if that is known. It also says if only an operator's
+// DescribeHeldSince returns since when and for how long the holder has had ip, if that is known. It also says if only an operator's
 // transfer keeps ip there. The text begins with punctuation, because it continues a sentence.
-func (s Status) HereText(ip Address) string {
+func (s Status) DescribeHeldSince(ip Address) string {
 	text := ""
 	if ip.Since != nil {
 		text = fmt.Sprintf(", here since %s, %s", formatTimeOfDay(s.Time, *ip.Since), formatRoughDuration(s.Time.Sub(*ip.Since)))

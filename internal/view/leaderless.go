@@ -81,7 +81,7 @@ func (s Status) describeLeaderlessAddresses() (places string, h Health) {
 				service = "does not serve"
 			}
 		}
-		if ip.Verdict.Red() && !holder.ClientsFail {
+		if ip.Verdict.ClientsGetErrors() && !holder.ClientsFail {
 			h = HealthDegraded
 			service = describeErrors(ip.Verdict)
 		}

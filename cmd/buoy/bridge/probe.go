@@ -39,9 +39,9 @@ var ErrNotServed = errors.New("HAProxy there serves no request from this machine
 // errAlert means that HAProxy has ended a TLS handshake with an alert.
 var errAlert = errors.New("TLS alert")
 
-// Prove connects to HAProxy at address as the bridge does, and returns why clients cannot be relayed there: ErrNoHeader,
+// Probe connects to HAProxy at address as the bridge does, and returns why clients cannot be relayed there: ErrNoHeader,
 // ErrNotServed, or the error of the connection.
-func Prove(ctx context.Context, cfg *config.Config, address netip.AddrPort) error {
+func Probe(ctx context.Context, cfg *config.Config, address netip.AddrPort) error {
 	path, _ := newHAProxyCheckers(cfg.Checks)
 	p := prober{path: path, headerOptional: cfg.Bridge.ClientAddress == config.ClientAddressLost}
 	_, err := p.detectDialect(ctx, address, dialect{tls: address.Port() == 443})

@@ -65,7 +65,7 @@ func newHAProxyCheckers(checks []config.Check) (path string, found []healthcheck
 func (b *Bridge) resolveLocalAddrs(ctx context.Context) error {
 	local := func(_ context.Context, ip netip.Addr) (netip.Addr, bool, error) { return ip, false, nil }
 	if b.cfg.Provider.Cloud != nil {
-		cloud, err := wiring.Metadata(b.cfg.Provider)
+		cloud, err := wiring.NewMetadataProvider(b.cfg.Provider)
 		if err != nil {
 			return err
 		}

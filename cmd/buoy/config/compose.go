@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Own holds the settings of buoy.yaml that apply to one machine only.
-type Own struct {
+// MachineSettings holds the settings of buoy.yaml that apply to one machine only.
+type MachineSettings struct {
 	Node Node // Listen is required. Fields that are zero get their defaults.
 	// Socket, Monitor, Insecure and MonitorOptional are keys of the haproxy check. If Socket and Monitor are both empty,
 	// the check stays as it is in the shared configuration.
@@ -19,7 +19,7 @@ type Own struct {
 
 // Compose returns the buoy.yaml of a machine, made of its own settings and of the text that [Config.Share] returned on
 // another machine. If the result is not valid, the error is an *Error.
-func Compose(shared string, o Own) (string, error) {
+func Compose(shared string, o MachineSettings) (string, error) {
 	d := &document{name: "the shared configuration"}
 	node := d.parseYAML([]byte(shared))
 	if err := d.buildError(); err != nil {
@@ -44,7 +44,7 @@ func Compose(shared string, o Own) (string, error) {
 }
 
 // buildNodeSection returns the keys of the section "node" whose values differ from the defaults.
-func (o Own) buildNodeSection() mapping {
+func (o MachineSettings) buildNodeSection() mapping {
 	n, keys := o.Node, mapping{}
 	if n.ID != "" {
 		keys = append(keys, pair{"id", n.ID})
@@ -75,7 +75,7 @@ func formatAddrPort(at netip.AddrPort) string {
 
 // applyToChecks writes the socket and the monitor of o into every haproxy check. If the configuration has no list of
 // checks, it adds a haproxy check.
-func (o Own) applyToChecks(top mapping) mapping {
+func (o MachineSettings) applyToChecks(top mapping) mapping {
 	i := top.findKey("checks")
 	if i < 0 || top[i].value == nil {
 		return top.withKey("checks", []any{mapping{{"haproxy", o.applyToHAProxyKeys(nil)}}})
@@ -90,7 +90,7 @@ func (o Own) applyToChecks(top mapping) mapping {
 }
 
 // applyToHAProxyKeys returns the keys of one haproxy check with the values that o sets.
-func (o Own) applyToHAProxyKeys(keys mapping) mapping {
+func (o MachineSettings) applyToHAProxyKeys(keys mapping) mapping {
 	if o.Socket != "" {
 		keys = keys.withKey("socket", o.Socket)
 	}

@@ -17,13 +17,13 @@ const addressPlaceholder = "{address}"
 
 // Shared is what a new machine gets of a member's configuration.
 type Shared struct {
-	Text  string       // the YAML to pass to Compose
-	Files []SharedFile // the files with secrets to copy to the new machine
-	Needs []string     // paths of programs and certificates that Text names, which the new machine must have
+	Text          string       // the YAML to pass to Compose
+	Files         []SharedFile // the files with secrets to copy to the new machine
+	RequiredFiles []string     // paths of programs and certificates that Text names, which the new machine must have
 }
 
-// SharedFile is a file with secrets. Here is its path on this machine, and There its path on the new machine.
-type SharedFile struct{ Here, There string }
+// SharedFile is a file with secrets. SourcePath is its path on this machine, and TargetPath its path on the new machine.
+type SharedFile struct{ SourcePath, TargetPath string }
 
 // ownKeys apply to one machine only, and are never shared. balancerKeys are not shared with a witness.
 var (
@@ -56,22 +56,22 @@ func (c *Config) Share(role string, token bool) Shared {
 		s.addNeededFile(argv...)
 	}
 	s.Text = c.replaceOwnAddresses(top).String()
-	slices.Sort(s.Needs)
-	s.Needs = slices.Compact(s.Needs)
+	slices.Sort(s.RequiredFiles)
+	s.RequiredFiles = slices.Compact(s.RequiredFiles)
 	return s
 }
 
 // toStandardPath returns the path in /etc/buoy for a file of this name.
 func toStandardPath(name string) string { return path.Join("/etc/buoy", path.Base(name)) }
 
-// addNeededFile adds argv[0], which is a file or the program of a command, to s.Needs unless it is empty.
+// addNeededFile adds argv[0], which is a file or the program of a command, to s.RequiredFiles unless it is empty.
 func (s *Shared) addNeededFile(argv ...string) {
 	if len(argv) > 0 && argv[0] != "" {
-		s.Needs = append(s.Needs, argv[0])
+		s.RequiredFiles = append(s.RequiredFiles, argv[0])
 	}
 }
 
-// addFilesOfChecks adds the programs and CA files that the checks use to s.Needs.
+// addFilesOfChecks adds the programs and CA files that the checks use to s.RequiredFiles.
 func (s *Shared) addFilesOfChecks(checks []Check) {
 	for _, check := range checks {
 		switch {
@@ -99,7 +99,7 @@ func (c *Config) shareProvider(s *Shared, keys mapping, token bool) mapping {
 	return append(mapping{}, keys.withoutKeys("token_file", cloud.IDKey)...)
 }
 
-// shareTLS returns the section "tls" for the new machine, and adds its files to s.Needs: certificates are not copied. A
+// shareTLS returns the section "tls" for the new machine, and adds its files to s.RequiredFiles: certificates are not copied. A
 // path among systemd's credentials becomes a path in /etc/buoy.
 func (s *Shared) shareTLS(t TLS) mapping {
 	keys := mapping{}
@@ -109,7 +109,7 @@ func (s *Shared) shareTLS(t TLS) mapping {
 			path = toStandardPath(path)
 		}
 		keys = append(keys, pair{file.key, path})
-		s.Needs = append(s.Needs, path)
+		s.RequiredFiles = append(s.RequiredFiles, path)
 	}
 	return keys
 }
@@ -120,7 +120,7 @@ func (s *Shared) shareAlerts(alerts []string) (list []any) {
 	for _, entry := range alerts {
 		if here, ok := strings.CutPrefix(entry, "file:"); ok {
 			there := toStandardPath("alerts")
-			for n := 2; slices.ContainsFunc(s.Files, func(f SharedFile) bool { return f.There == there }); n++ {
+			for n := 2; slices.ContainsFunc(s.Files, func(f SharedFile) bool { return f.TargetPath == there }); n++ {
 				there = toStandardPath(fmt.Sprintf("alerts-%d", n))
 			}
 			s.Files = append(s.Files, SharedFile{here, there})

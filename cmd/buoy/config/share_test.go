@@ -11,7 +11,7 @@ import (
 var newNode = Node{Listen: netip.MustParseAddrPort("10.114.0.3:7400")}
 
 // compose returns the configuration of a new machine from that of a member.
-func compose(t *testing.T, member *Config, role string, own Own) (*Config, string) {
+func compose(t *testing.T, member *Config, role string, own MachineSettings) (*Config, string) {
 	t.Helper()
 	own.Node.Role = role
 	text, err := Compose(member.Share(role, true).Text, own)
@@ -74,7 +74,7 @@ alerts: ["smtp://mail.example.org/?to=a@example.org", file:/etc/buoy/alerts, fil
 			{"/run/credentials/buoy.service/mail", "/etc/buoy/alerts"},
 			{"/srv/chat", "/etc/buoy/alerts-2"},
 		},
-		Needs: []string{"/etc/ssl/own.pem", "/usr/local/bin/hook"},
+		RequiredFiles: []string{"/etc/ssl/own.pem", "/usr/local/bin/hook"},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got\n%s%v\nwant\n%s%v", got.Text, got, want.Text, want)
@@ -83,7 +83,7 @@ alerts: ["smtp://mail.example.org/?to=a@example.org", file:/etc/buoy/alerts, fil
 		t.Errorf("without the token: %v", without.Files)
 	}
 	t.Setenv("CREDENTIALS_DIRECTORY", "")
-	c, text := compose(t, member, RoleBalancer, Own{Node: newNode, Socket: "/run/haproxy/buoy.sock"})
+	c, text := compose(t, member, RoleBalancer, MachineSettings{Node: newNode, Socket: "/run/haproxy/buoy.sock"})
 	if c.HTTP != "10.114.0.3:7401" || c.Checks[0].HAProxy.Monitor != "http://10.114.0.3:80/buoy-health" ||
 		c.Checks[0].HAProxy.Socket != "/run/haproxy/buoy.sock" || c.Digest() != member.Digest() {
 		t.Errorf("composed:\n%s", text)
@@ -99,10 +99,10 @@ checks: [{command: /bin/check}]
 remove_after: 24h
 `)
 	s := member.Share(RoleWitness, true)
-	if want := "cluster: web\nremove_after: 24h\n"; s.Text != want || len(s.Needs) > 0 || !slices.Equal(s.Files, []SharedFile{{"/etc/buoy/secret", "/etc/buoy/secret"}}) {
+	if want := "cluster: web\nremove_after: 24h\n"; s.Text != want || len(s.RequiredFiles) > 0 || !slices.Equal(s.Files, []SharedFile{{"/etc/buoy/secret", "/etc/buoy/secret"}}) {
 		t.Errorf("got %+v", s)
 	}
-	if c, text := compose(t, member, RoleWitness, Own{Node: newNode}); len(c.Warnings) > 0 || c.Node.Role != RoleWitness {
+	if c, text := compose(t, member, RoleWitness, MachineSettings{Node: newNode}); len(c.Warnings) > 0 || c.Node.Role != RoleWitness {
 		t.Errorf("%v\n%s", c.Warnings, text)
 	}
 }
@@ -111,7 +111,7 @@ remove_after: 24h
 func TestShareTLS(t *testing.T) {
 	t.Setenv("CREDENTIALS_DIRECTORY", "/run/credentials/buoy.service")
 	s := mustParse(t, minimal+"tls: {cert_file: '${CREDENTIALS_DIRECTORY}/cert.pem', key_file: /srv/key.pem, ca_file: /srv/ca.pem}\n").Share(RoleBalancer, false)
-	if want := []string{"/etc/buoy/cert.pem", "/srv/ca.pem", "/srv/key.pem"}; len(s.Files) > 0 || !slices.Equal(s.Needs, want) ||
+	if want := []string{"/etc/buoy/cert.pem", "/srv/ca.pem", "/srv/key.pem"}; len(s.Files) > 0 || !slices.Equal(s.RequiredFiles, want) ||
 		!strings.Contains(s.Text, "\n  cert_file: /etc/buoy/cert.pem\n") {
 		t.Errorf("got %+v", s)
 	}
@@ -122,7 +122,7 @@ func TestShareStatusPage(t *testing.T) {
 	for member, want := range map[string]string{
 		"off": "", "0.0.0.0": "0.0.0.0:7401", "127.0.0.1:80": "127.0.0.1:80", "10.114.0.2:80": "10.114.0.3:80", "10.9.9.9": "127.0.0.1:7401",
 	} {
-		if c, _ := compose(t, mustParse(t, minimal+"http: "+member), RoleBalancer, Own{Node: newNode}); c.HTTP != want {
+		if c, _ := compose(t, mustParse(t, minimal+"http: "+member), RoleBalancer, MachineSettings{Node: newNode}); c.HTTP != want {
 			t.Errorf("%s becomes %q, want %q", member, c.HTTP, want)
 		}
 	}
@@ -138,7 +138,7 @@ func TestSharedTextsStayTheSame(t *testing.T) {
       c`,
 	} {
 		member := mustParse(t, minimal+"hooks:\n  on_stop: [/bin/echo, "+text+"]\n  on_fault:\n  - /bin/echo\n  - "+text+"\n")
-		c, composed := compose(t, member, RoleBalancer, Own{Node: newNode})
+		c, composed := compose(t, member, RoleBalancer, MachineSettings{Node: newNode})
 		if !reflect.DeepEqual(c.Hooks, member.Hooks) {
 			t.Errorf("%s: %q became %q\n%s", text, member.Hooks.OnStop, c.Hooks.OnStop, composed)
 		}
@@ -146,7 +146,7 @@ func TestSharedTextsStayTheSame(t *testing.T) {
 }
 
 func TestComposeChecks(t *testing.T) {
-	m := Own{Node: newNode, Socket: "/run/haproxy/buoy.sock", Monitor: "https://127.0.0.1:443/up", Insecure: true}
+	m := MachineSettings{Node: newNode, Socket: "/run/haproxy/buoy.sock", Monitor: "https://127.0.0.1:443/up", Insecure: true}
 	haproxy := func(c *Config) *HAProxyCheck { return c.Checks[0].HAProxy }
 	for checks, name := range map[string]string{
 		"":                                 "haproxy",
@@ -166,7 +166,7 @@ func TestComposeChecks(t *testing.T) {
 
 func TestComposeErrors(t *testing.T) {
 	for shared, want := range map[string]string{"": "is empty", "cluster: web": "floating_ips: missing", "a: [": "not valid YAML"} {
-		if _, err := Compose(shared, Own{Node: newNode}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Compose(shared, MachineSettings{Node: newNode}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", shared, err)
 		}
 	}

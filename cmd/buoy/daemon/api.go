@@ -65,7 +65,7 @@ type peerAPI struct {
 // Contact returns this node's answer to a probe.
 func (a peerAPI) Contact() fsm.Contact {
 	c := a.Node.Contact()
-	c.Invited = a.port.Invited()
+	c.Invited = a.port.CodeNames()
 	return c
 }
 

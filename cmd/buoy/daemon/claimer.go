@@ -27,8 +27,8 @@ func newClaimer(p assigner.Provider, m *api.Metrics, log hclog.Logger) cluster.C
 
 // tokenRenewedFunc returns the function that reports whether p has got a new token, or nil if p has no such function.
 func tokenRenewedFunc(p assigner.Provider) func() bool {
-	if t, ok := p.(interface{ Renewed() bool }); ok {
-		return t.Renewed
+	if t, ok := p.(interface{ PollRenewal() bool }); ok {
+		return t.PollRenewal
 	}
 	return nil
 }

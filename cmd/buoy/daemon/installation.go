@@ -59,9 +59,9 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	}
 	found := slices.Concat(w.trackLocalAddrs(cfg), in.CompareWithCheck(), status.UnreachedLeader())
 	if plan, known := in.PlanBridge(); known {
-		found = append(found, in.JudgeBridge(plan)...)
+		found = append(found, in.CheckBridge(plan)...)
 	}
-	if w.bridge.lastReport() == nil && (in.BridgeInUse || w.bridge.hasWorked()) && hostcheck.UnitEnabled("", "buoy-bridge.service") {
+	if w.bridge.lastReport() == nil && (in.BridgeInUse || w.bridge.hasWorked()) && hostcheck.IsUnitEnabled("", "buoy-bridge.service") {
 		found = append(found, hostcheck.StoppedBridge(cfg.Node.ID))
 	}
 	return found
@@ -79,7 +79,7 @@ func (w *installationWatcher) trackLocalAddrs(cfg *config.Config) (found []view.
 		switch isHere := network.IsOwn(local); {
 		case isHere && !wasHere:
 			w.seen = append(w.seen, local)
-		case !isHere && (wasHere || hostcheck.UnitEnabled("", hostcheck.AddressUnit(ip))):
+		case !isHere && (wasHere || hostcheck.IsUnitEnabled("", hostcheck.AddressUnit(ip))):
 			found = append(found, hostcheck.MissingAddress(cfg.Node.ID, ip, local))
 		}
 	}
@@ -88,7 +88,7 @@ func (w *installationWatcher) trackLocalAddrs(cfg *config.Config) (found []view.
 
 // readHAProxy returns the HAProxy with this process ID, or nil if its configuration is unreadable or too large.
 func readHAProxy(process int) *haproxycfg.Running {
-	haproxy, err := haproxycfg.Of(process)
+	haproxy, err := haproxycfg.FindByPID(process)
 	if err != nil || haproxy.Size() > maxHAProxyFileSize {
 		return nil
 	}

@@ -45,12 +45,12 @@ func (r *readerConns) trackConn(c net.Conn, state http.ConnState) {
 }
 
 // findOldest returns the connection that has been idle the longest or, if all are busy, that has been busy the longest.
-func (r *readerConns) findOldest() (findOldest net.Conn) {
+func (r *readerConns) findOldest() (oldest net.Conn) {
 	for c, state := range r.open {
-		best := r.open[findOldest]
-		if findOldest == nil || state.busy == best.busy && state.since.Before(best.since) || !state.busy && best.busy {
-			findOldest = c
+		best := r.open[oldest]
+		if oldest == nil || state.busy == best.busy && state.since.Before(best.since) || !state.busy && best.busy {
+			oldest = c
 		}
 	}
-	return findOldest
+	return oldest
 }

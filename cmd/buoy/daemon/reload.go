@@ -111,7 +111,7 @@ func (p *parts) reloadConfig() (changed []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	secrets, err := wiring.Secrets(next)
+	secrets, err := wiring.LoadSecrets(next)
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 // timerSlack is how late the kernel may wake this process for a timer.
 const timerSlack = time.Millisecond
 
-// SaveWakeups makes a process that mostly waits cheaper: the kernel and Go's scheduler wake fewer of its threads.
-func SaveWakeups() {
+// ReduceWakeups makes a process that mostly waits cheaper: the kernel and Go's scheduler wake fewer of its threads.
+func ReduceWakeups() {
 	runtime.GOMAXPROCS(1) // With more, the scheduler wakes a second thread for most events.
 	// Go's scheduler rounds its waits down to whole milliseconds. Without timer slack, it therefore wakes up twice for most
 	// timers. The call fails in a program with cgo, which then merely wakes up more often.

@@ -72,7 +72,7 @@ func (d *doctor) detectBridge() (enabled, runs bool) {
 		otherConfig := strings.Contains(line, "--config") && !strings.Contains(line, d.Path)
 		return filepath.Base(args[0]) == "buoy" && slices.Contains(args[1:], "bridge") && !otherConfig
 	})
-	return hostcheck.UnitEnabled(d.root, "buoy-bridge.service"), runs
+	return hostcheck.IsUnitEnabled(d.root, "buoy-bridge.service"), runs
 }
 
 // probeRelays probes whether clients can be relayed to each port of each other balancer.
@@ -91,7 +91,7 @@ func (d *doctor) probeRelays(ctx context.Context, others []view.Member) []Findin
 func (d *doctor) probeRelay(ctx context.Context, m view.Member, port uint16) Finding {
 	const check = "bridge"
 	at := netip.AddrPortFrom(privateAddress(m), port)
-	switch err := bridge.Prove(ctx, d.Config, at); {
+	switch err := bridge.Probe(ctx, d.Config, at); {
 	case err == nil:
 		return newOK(check, "clients can be relayed to %s at %s", m.ID, at)
 	case !m.Eligible: // HAProxy on that member may be down.

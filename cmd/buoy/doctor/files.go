@@ -50,7 +50,7 @@ func (d *doctor) examineSecret(context.Context) []Finding {
 	if d.Config.TLS != nil {
 		check, path = "certificate", d.Config.TLS.CertFile
 	}
-	if _, err := wiring.Secrets(d.Config); err != nil {
+	if _, err := wiring.LoadSecrets(d.Config); err != nil {
 		return []Finding{newProblemFromError(check, err, "compare it with that of another member")}
 	}
 	return []Finding{newOK(check, "%s", path)}
@@ -133,7 +133,7 @@ func (d *doctor) examinePorts(ctx context.Context) []Finding {
 	if err := d.checkSocket(ctx); err != nil {
 		found = append(found, newProblemFromError("socket", err, "check it: ls -ld "+d.Config.Socket))
 	}
-	if err := wiring.ListenError(listen, peernet.CheckListen(ctx, listen)); err != nil {
+	if err := wiring.ExplainListenError(listen, peernet.CheckListen(ctx, listen)); err != nil {
 		remedy := fmt.Sprintf("see what uses it: ss -ltnp 'sport = :%d'", d.Config.Node.Listen.Port())
 		if errors.Is(err, unix.EADDRNOTAVAIL) {
 			remedy = "set node.listen to an address that this shows: ip address"
@@ -163,9 +163,9 @@ func (d *doctor) checkSocket(ctx context.Context) error {
 	madeByService := dir == filepath.Dir(config.DefaultSocket) // The shipped service creates this directory at each start.
 	if nearest := findNearestExisting(dir); nearest == dir || !madeByService {
 		if err := unix.Access(nearest, unix.W_OK|unix.X_OK); err != nil {
-			return remedy.Add(fmt.Errorf("socket %s: %w", d.Config.Socket, err), wiring.OtherSocket)
+			return remedy.Add(fmt.Errorf("socket %s: %w", d.Config.Socket, err), wiring.OtherSocketRemedy)
 		}
 	}
-	_, err := wiring.StaleSocket(ctx, d.Config.Socket)
+	_, err := wiring.IsStaleSocket(ctx, d.Config.Socket)
 	return err
 }

@@ -43,7 +43,7 @@ func (d *doctor) examineSitePorts() []Finding {
 	}
 	haproxy := in.HAProxy
 	sites := haproxy.Propose(haproxycfg.Host{
-		Private: d.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, Usable: func(string) bool { return true },
+		Private: d.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, CanOpenSocket: func(string) bool { return true },
 	}).Ports
 	named := func(port uint16) bool { return slices.Contains(d.Config.Ports, port) }
 	switch {

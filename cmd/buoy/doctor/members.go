@@ -30,7 +30,7 @@ func (d *doctor) examineMembers(ctx context.Context) []Finding {
 	const check = "members"
 	status, statusErr := d.status()
 	addresses := d.listOtherAddresses(status)
-	secrets, err := wiring.Secrets(d.Config)
+	secrets, err := wiring.LoadSecrets(d.Config)
 	var all []examinedMember
 	var found []Finding
 	switch {
@@ -64,8 +64,8 @@ func (m examinedMember) hasProblem() bool {
 // listOtherAddresses returns the addresses of all other members that are not switched off, from the configuration and
 // from the cluster's status.
 func (d *doctor) listOtherAddresses(status view.Status) []string {
-	all := wiring.Addresses(d.Config.Peers)
-	skip := wiring.Addresses([]netip.AddrPort{d.Config.Node.Advertise, d.Config.Node.Listen})
+	all := wiring.FormatAddresses(d.Config.Peers)
+	skip := wiring.FormatAddresses([]netip.AddrPort{d.Config.Node.Advertise, d.Config.Node.Listen})
 	for _, m := range status.Members {
 		switch {
 		case m.Off:

@@ -34,7 +34,7 @@ func ExamineAsRoot(ctx context.Context, cfg *config.Config) AsRoot {
 		return found
 	}
 	err := found.HAProxy.Validate(ctx)
-	if ctx.Err() == nil && !errors.Is(err, haproxycfg.ErrNotRoots) {
+	if ctx.Err() == nil && !errors.Is(err, haproxycfg.ErrOtherUser) {
 		found.Validated = true
 		found.Invalid = err
 	}
@@ -50,7 +50,7 @@ func findHAProxy(ctx context.Context, cfg *config.Config) *haproxycfg.Running {
 			continue
 		}
 		pid, _ := healthcheck.QueryPID(ctx, c.HAProxy.Socket)
-		if haproxy, err := haproxycfg.Of(pid); err == nil {
+		if haproxy, err := haproxycfg.FindByPID(pid); err == nil {
 			return haproxy
 		}
 	}

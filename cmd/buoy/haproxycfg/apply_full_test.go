@@ -22,7 +22,7 @@ func TestApplyUndoes(t *testing.T) {
 		prepare      func(*testing.T, *site)
 	}{
 		"the monitor URL is refused": {www + "  tcp-request connection accept if { src 127.0.0.0/8 } FALSE\n  tcp-request connection reject if { dst 127.0.0.2 }\n", "HAProxy did not accept the change, and the old file is back: Get ", func(t *testing.T, s *site) {
-			s.Limit = time.Second
+			s.ReloadTimeout = time.Second
 			signal := s.Reload
 			s.Reload = func(ctx context.Context) error { // and wait until HAProxy has read the new file
 				old := s.listWorkers()
@@ -35,9 +35,9 @@ func TestApplyUndoes(t *testing.T) {
 			}
 		}},
 		"HAProxy cannot start": {www, "cannot bind UNIX socket", func(t *testing.T, s *site) {
-			s.host.Usable = func(string) bool { return false }
+			s.host.CanOpenSocket = func(string) bool { return false }
 			s.host.SocketDir += "/none"
-			s.Limit = time.Second
+			s.ReloadTimeout = time.Second
 			signal := s.Reload
 			s.Reload = func(ctx context.Context) error { // and wait until HAProxy has said why
 				err := signal(ctx)
@@ -96,8 +96,8 @@ func TestApplyContinues(t *testing.T) {
 				s.find(t)
 				before := s.file(t, "haproxy.cfg")
 				if fails { // with another change than the one before
-					s.host.Usable = func(string) bool { return false }
-					s.Limit = time.Second
+					s.host.CanOpenSocket = func(string) bool { return false }
+					s.ReloadTimeout = time.Second
 				}
 				err := s.apply(t)
 				if fails {

@@ -19,9 +19,9 @@ var (
 	hostCondition = regexp.MustCompile(`(?i)host|_sni`)
 )
 
-// Sites returns likely host names of sites, each with the file in which it was found. The names come from lines with
+// FindSiteNames returns likely host names of sites, each with the file in which it was found. The names come from lines with
 // hdr(host) or SNI, from the paths of certificates and, if read is set, from the certificates that this process may read.
-func (r *Running) Sites(read bool) map[string]string {
+func (r *Running) FindSiteNames(read bool) map[string]string {
 	names := map[string]string{}
 	add := func(file string, words ...string) {
 		for _, w := range words {

@@ -25,7 +25,7 @@ frontend www
 		"blog.example.com": path, "www.example.com": dir + "/base/live/www.example.com/fullchain.pem",
 		"shop.example.com": dir + "/base/some/shop.example.com.pem", "wiki.example.com": dir + "/base/wiki.example.com.pem",
 	}
-	if got := r.Sites(false); !maps.Equal(got, want) {
+	if got := r.FindSiteNames(false); !maps.Equal(got, want) {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}
 }

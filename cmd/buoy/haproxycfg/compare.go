@@ -47,14 +47,14 @@ func (r *Running) ComparePorts(h Host, expected []uint16) (served, unbound []uin
 	return listPorts(open), unbound
 }
 
-// ErrNotRoots means that HAProxy runs as another user. Root must not execute that user's program.
-var ErrNotRoots = errors.New("HAProxy runs as another user")
+// ErrOtherUser means that HAProxy runs as another user. Root must not execute that user's program.
+var ErrOtherUser = errors.New("HAProxy runs as another user")
 
 // Validate returns HAProxy's reason if it would not start with its files as they are now. It runs the same executable as the
 // running HAProxy.
 func (r *Running) Validate(ctx context.Context) error {
 	if !r.trusted {
-		return ErrNotRoots
+		return ErrOtherUser
 	}
 	return r.validateFile(ctx, r.Path)
 }

@@ -35,11 +35,11 @@ type Running struct {
 	// Several means that other HAProxy processes run here with other files, so this may be the wrong process.
 	Several bool
 
-	// Reload makes HAProxy read its file. Messages returns what HAProxy has logged since a time. Limit is how long HAProxy
+	// Reload makes HAProxy read its file. Messages returns what HAProxy has logged since a time. ReloadTimeout is how long HAProxy
 	// may take to serve after a reload. Find sets all three for systemd; tests may change them.
-	Reload   func(context.Context) error
-	Messages func(ctx context.Context, since time.Time) string
-	Limit    time.Duration
+	Reload        func(context.Context) error
+	Messages      func(ctx context.Context, since time.Time) string
+	ReloadTimeout time.Duration
 
 	content      string
 	manualReason string   // why the operator has to change the file
@@ -82,9 +82,9 @@ func findAmong(all []proc.Process) (*Running, error) {
 	return newRunning(found)
 }
 
-// Of returns the HAProxy with this process ID, which may be the ID of a worker. The ID comes from HAProxy itself, so if it
+// FindByPID returns the HAProxy with this process ID, which may be the ID of a worker. The ID comes from HAProxy itself, so if it
 // belongs to another program here, HAProxy runs in a container and the error is [ErrContainer].
-func Of(pid int) (*Running, error) {
+func FindByPID(pid int) (*Running, error) {
 	p := proc.Of(pid)
 	if p.Name() != "haproxy" {
 		return nil, ErrContainer
@@ -119,7 +119,7 @@ func newRunning(all []proc.Process) (*Running, error) {
 	args := readCommandLine(p)
 	r := &Running{
 		program: strings.TrimSuffix(readLink(string(p)+"/exe"), " (deleted)"), env: readEnvironment(p),
-		PID: p.ID(), Limit: 30 * time.Second,
+		PID: p.ID(), ReloadTimeout: 30 * time.Second,
 	}
 	r.program = cmp.Or(r.program, args[0])
 	r.useSystemdUnit(cmp.Or(p.Service(), "haproxy"))

@@ -130,10 +130,10 @@ func TestFind(t *testing.T) {
 			t.Errorf("%s is HAProxy's own", name)
 		}
 	}
-	if r, err := Of(all[2].ID()); err != nil || r.PID != s.process.Pid || r.manualReason != "" {
+	if r, err := FindByPID(all[2].ID()); err != nil || r.PID != s.process.Pid || r.manualReason != "" {
 		t.Errorf("the worker's master is not found (%v)", err)
 	}
-	if _, err := Of(os.Getpid()); !errors.Is(err, ErrContainer) {
+	if _, err := FindByPID(os.Getpid()); !errors.Is(err, ErrContainer) {
 		t.Errorf("the number of another program: %v", err)
 	}
 	if _, err := findAmong(all[:1]); !errors.Is(err, ErrNone) {

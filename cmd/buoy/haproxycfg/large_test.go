@@ -17,7 +17,7 @@ import (
 func TestLargeFilesTakeLinearTime(t *testing.T) {
 	host := Host{
 		Private: netip.MustParseAddr("10.114.0.2"), LocalAddrs: []netip.Addr{netip.MustParseAddr("10.19.0.5")},
-		Usable: func(string) bool { return true },
+		CanOpenSocket: func(string) bool { return true },
 	}
 	for name, parts := range map[string][]string{
 		"backends":       {"frontend www\n  bind :80\n", "  use_backend b# if { hdr(host) s#.example.org }\n", "", "backend b#\n  server one 10.0.0.1:80 check\n"},
@@ -90,7 +90,7 @@ func TestFilesHaveLimits(t *testing.T) {
 		}
 	}
 	r := &Running{content: "frontend www\n  bind :443 ssl crt pipe crt /dev/zero crt-list pipe crt-list /dev/zero\n", checkArgs: []string{"-C", dir}}
-	if names := r.Sites(true); len(names) > 0 {
+	if names := r.FindSiteNames(true); len(names) > 0 {
 		t.Errorf("sites %v", names)
 	}
 }

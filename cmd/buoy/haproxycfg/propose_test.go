@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "write the plans into testdata")
 // host is one with DigitalOcean's anchor address. The daemon may open no stats socket but usable.sock.
 var host = Host{
 	Private: netip.MustParseAddr("10.114.0.2"), LocalAddrs: []netip.Addr{netip.MustParseAddr("10.17.0.5")}, SocketDir: "/run/haproxy",
-	Usable: func(socket string) bool { return strings.HasSuffix(socket, "/usable.sock") },
+	CanOpenSocket: func(socket string) bool { return strings.HasSuffix(socket, "/usable.sock") },
 }
 
 // configured returns a HAProxy with this configuration.
@@ -121,7 +121,7 @@ backend app
 
 func TestLinesOfTheFileStayText(t *testing.T) {
 	r := &Running{content: common + "frontend w\x1b[2Jw\n  bind :80 # \x1b]0;title\a\n  default_backend app\n"}
-	shown := r.Propose(Host{Private: netip.MustParseAddr("10.114.0.2"), Usable: func(string) bool { return true }}).String()
+	shown := r.Propose(Host{Private: netip.MustParseAddr("10.114.0.2"), CanOpenSocket: func(string) bool { return true }}).String()
 	if strings.ContainsAny(shown, "\x1b\a") || !strings.Contains(shown, "title") {
 		t.Errorf("%q", shown)
 	}

@@ -26,7 +26,7 @@ func TestReloadWaitsUntilTheNewWorkerServes(t *testing.T) {
 		master.Wait()
 	})
 	socket := filepath.Join(t.TempDir(), "s")
-	r := &Running{PID: master.Process.Pid, content: "global\n  stats socket " + socket + "\n", Limit: 300 * time.Millisecond}
+	r := &Running{PID: master.Process.Pid, content: "global\n  stats socket " + socket + "\n", ReloadTimeout: 300 * time.Millisecond}
 	eventually(t, func() bool { return len(r.listWorkers()) == 1 })
 	var serving atomic.Value
 	serving.Store(r.listWorkers()[0])
@@ -45,7 +45,7 @@ func TestReloadWaitsUntilTheNewWorkerServes(t *testing.T) {
 	if err := r.reloadAndWait(t.Context(), Plan{}, nil); err == nil || !strings.Contains(err.Error(), "has not taken over") {
 		t.Errorf("the old worker still serves: %v", err)
 	}
-	accepts, r.Limit = true, time.Minute
+	accepts, r.ReloadTimeout = true, time.Minute
 	if err := r.reloadAndWait(t.Context(), Plan{}, nil); err != nil || serving.Load() != r.listWorkers()[2] {
 		t.Errorf("process %v of %v serves: %v", serving.Load(), r.listWorkers(), err)
 	}

@@ -127,7 +127,7 @@ func detectTCPMode(ctx context.Context, c *config.Config, at netip.AddrPort) (pa
 			continue
 		}
 		if pid, tcp := healthcheck.QueryPID(ctx, check.HAProxy.Socket); tcp {
-			haproxy, err := haproxycfg.Of(pid)
+			haproxy, err := haproxycfg.FindByPID(pid)
 			if err != nil {
 				return true, false
 			}
@@ -191,8 +191,8 @@ func FindSiteNames(ctx context.Context, c *config.Config, read bool) map[string]
 	for _, check := range c.Checks {
 		if check.HAProxy != nil {
 			pid, _ := healthcheck.QueryPID(ctx, check.HAProxy.Socket)
-			if haproxy, err := haproxycfg.Of(pid); err == nil {
-				maps.Copy(names, haproxy.Sites(read))
+			if haproxy, err := haproxycfg.FindByPID(pid); err == nil {
+				maps.Copy(names, haproxy.FindSiteNames(read))
 			}
 		}
 	}

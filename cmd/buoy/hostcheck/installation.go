@@ -45,8 +45,8 @@ func Balancers(status view.Status) (all []netip.Addr) {
 	return all
 }
 
-// UnitEnabled reports whether systemd starts a unit at each boot. root is "" except in tests.
-func UnitEnabled(root, unit string) bool {
+// IsUnitEnabled reports whether systemd starts a unit at each boot. root is "" except in tests.
+func IsUnitEnabled(root, unit string) bool {
 	_, err := os.Lstat(root + "/etc/systemd/system/multi-user.target.wants/" + unit)
 	return err == nil
 }
@@ -63,7 +63,7 @@ func MissingAddress(member string, ip, local netip.Addr) view.Finding {
 	}
 	// The unit stays active when something removes the address, so starting it would do nothing.
 	command := "sudo systemctl restart buoy-address@" + ip.String()
-	if !UnitEnabled("", AddressUnit(ip)) {
+	if !IsUnitEnabled("", AddressUnit(ip)) {
 		command = fmt.Sprintf("sudo systemctl enable buoy-address@%s && %s", ip, command)
 	}
 	fact := fmt.Sprintf("%s is on no interface of %s, which needs it at all times", ip, member)
@@ -78,7 +78,7 @@ func StoppedBridge(member string) view.Finding {
 
 // haproxyHost returns this machine's addresses in the form that package haproxycfg takes.
 func (in Installation) haproxyHost() haproxycfg.Host {
-	return haproxycfg.Host{Private: in.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, Usable: func(string) bool { return true }}
+	return haproxycfg.Host{Private: in.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, CanOpenSocket: func(string) bool { return true }}
 }
 
 // newWarning returns a warning about this machine.
@@ -180,10 +180,10 @@ func (in Installation) PlanBridge() (haproxycfg.Plan, bool) {
 	return in.HAProxy.ProposeBridge(in.haproxyHost(), in.Balancers), true
 }
 
-// JudgeBridge returns the findings that follow from p, the result of PlanBridge. Lines that admit a former member are
+// CheckBridge returns the findings that follow from p, the result of PlanBridge. Lines that admit a former member are
 // reported even if no bridge runs, because that member's address may now belong to a stranger, who could pose as any
 // client.
-func (in Installation) JudgeBridge(p haproxycfg.Plan) (found []view.Finding) {
+func (in Installation) CheckBridge(p haproxycfg.Plan) (found []view.Finding) {
 	name := in.Config.Node.ID
 	keepsAddress := in.Config.Bridge.ClientAddress != config.ClientAddressLost
 	switch {

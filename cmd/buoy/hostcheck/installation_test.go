@@ -43,7 +43,7 @@ func TestCompareWithCheck(t *testing.T) {
 			text += fmt.Sprintf(" bind 127.0.0.1:%d\n", ports[i])
 		}
 		running := testutil.StartHAProxy(t, "user", text)
-		haproxy, err := haproxycfg.Of(running.Pid)
+		haproxy, err := haproxycfg.FindByPID(running.Pid)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestJudgeBridge(t *testing.T) {
 	} {
 		cfg := &config.Config{}
 		cfg.Bridge.ClientAddress = test.clientAddress
-		found := Installation{Config: cfg, BridgeInUse: test.inUse}.JudgeBridge(haproxycfg.Plan{Bridge: test.state})
+		found := Installation{Config: cfg, BridgeInUse: test.inUse}.CheckBridge(haproxycfg.Plan{Bridge: test.state})
 		if text := append(found, view.Finding{})[0].Text; (text == "") != (test.want == "") || !strings.Contains(text, test.want) {
 			t.Errorf("%s: %q, want %q", name, text, test.want)
 		}

@@ -88,7 +88,7 @@ func awaitOutcome(ctx context.Context, c *net.TCPConn, next string, moved <-chan
 	var sent, sentBeforeMove int // counts of bytes
 	var deadline time.Time
 	for ; clock.Sleep(ctx, byteInterval) == nil; next = "x" {
-		confirmed, ended, err := network.Confirmed(c)
+		confirmed, ended, err := network.AckedBytes(c)
 		if ended {
 			return "ended"
 		}

@@ -41,7 +41,7 @@ func TestOpenConnections(t *testing.T) {
 			metadata, err := c.StartMetadata(103, "127.0.0.1:0")
 			must(t, err)
 			p := c.probe(t, func(o *Options) {
-				o.URL, o.MetadataURL, o.Patience = "http://"+ip.String()+"/", metadata.URL, time.Second
+				o.URL, o.MetadataURL, o.EffectTimeout = "http://"+ip.String()+"/", metadata.URL, time.Second
 			})
 			p.api.postInterval = 0
 			if strings.HasPrefix(want, "silence") {

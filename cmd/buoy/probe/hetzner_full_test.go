@@ -50,7 +50,7 @@ func TestHetzner(t *testing.T) {
 			defer site.Close()
 			p, err := New(Options{
 				Cloud: Hetzner, IP: ip, Between: [2]int{101, 102}, Rounds: 1, URL: site.URL, APIURL: api.URL + "/", Token: secret,
-				Poll: 20 * time.Millisecond, Patience: time.Second, Progress: t.Logf,
+				Poll: 20 * time.Millisecond, EffectTimeout: time.Second, Progress: t.Logf,
 			})
 			if err != nil {
 				t.Fatal(err)

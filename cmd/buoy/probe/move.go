@@ -153,7 +153,7 @@ func (p *Probe) assignAgain(ctx context.Context, to int) error {
 // waitServed waits until the new holder answers and the metadata shows the move, at most as long as the options allow. If
 // the new holder has no baseline yet, it stores the holder's answers as the baseline.
 func (p *Probe) waitServed(ctx context.Context, to int, metadata *atomic.Pointer[time.Time]) error {
-	deadline := time.Now().Add(p.options.Patience)
+	deadline := time.Now().Add(p.options.EffectTimeout)
 	for {
 		sample := p.service.takeSample(ctx)
 		if ctx.Err() != nil {
@@ -252,7 +252,7 @@ func (m *Move) isFinished() bool {
 
 // addResponses records how the service answered during the move. d may be nil.
 func (m *Move) addResponses(responses []response, d *difference) {
-	m.Asked = len(responses)
+	m.Requests = len(responses)
 	var lastOld, firstNew time.Time // when these answers ended
 	for _, r := range responses {
 		if r.hasFailed() {
@@ -274,6 +274,6 @@ func (m *Move) addResponses(responses []response, d *difference) {
 	m.LastOld, m.FirstNew = m.elapsedUntil(lastOld), m.elapsedUntil(firstNew)
 	if m.LastOld != nil && m.FirstNew != nil {
 		gap := max(*m.FirstNew-*m.LastOld, 0)
-		m.Unserved = &gap
+		m.ServiceGap = &gap
 	}
 }

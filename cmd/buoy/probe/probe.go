@@ -33,10 +33,10 @@ type Options struct {
 	Token       string
 	UserAgent   string
 	// the interval between two reads of the API, which read the address and the action in turn
-	Poll     time.Duration
-	Patience time.Duration // how long to wait for the effects of a move
-	Version  string
-	Progress func(format string, args ...any)
+	Poll          time.Duration
+	EffectTimeout time.Duration // how long to wait for the effects of a move
+	Version       string
+	Progress      func(format string, args ...any)
 	// Locate returns the machine on which the probe runs; an error if that is not in the cloud.
 	Locate func(context.Context) (Machine, error)
 }
@@ -150,7 +150,7 @@ func (p *Probe) measureRounds(ctx context.Context) error {
 			if err := p.measureMove(ctx, to); err != nil {
 				return fmt.Errorf("round %d, to %s: %w", round+1, p.describeMachine(to), err)
 			}
-			ways.probeAfterMove(ctx, to, &p.report.Ways)
+			ways.probeAfterMove(ctx, to, &p.report.Reachability)
 		}
 	}
 	return nil

@@ -57,7 +57,7 @@ func TestTimesMatchTheJournal(t *testing.T) {
 		within("metadata", m.Metadata, truth[i]+metadataLag)
 		within("first new", m.FirstNew, truth[i]+dataLag)
 		within("last old", m.LastOld, max(truth[i]-serviceInterval-late/2, 0))
-		if m.Unserved == nil || *m.Unserved < MS(dataLag.Milliseconds())/2 || *m.Accepted > *m.Completed {
+		if m.ServiceGap == nil || *m.ServiceGap < MS(dataLag.Milliseconds())/2 || *m.Accepted > *m.Completed {
 			t.Errorf("move %d: %+v", i, m)
 		}
 		if m.State != "completed" || m.Accept.Status != 201 || m.To != []int{102, 101}[i%2] || m.Failed == 0 {
@@ -121,7 +121,7 @@ func TestOtherBehaviour(t *testing.T) {
 				c.fault.Method = http.MethodPost
 				cloud.Inject(*c.fault)
 			}
-			p := cloud.probe(t, func(o *Options) { o.Patience = time.Second })
+			p := cloud.probe(t, func(o *Options) { o.EffectTimeout = time.Second })
 			p.api.postInterval = 0
 			if _, err := p.Check(t.Context()); err != nil {
 				t.Fatal(err)

@@ -105,7 +105,7 @@ func (c *cloud) probe(t *testing.T, mend ...func(*Options)) *Probe {
 	o := Options{
 		IP: ip, Between: [2]int{101, 102}, Rounds: 1, URL: c.site, APIURL: c.api, MetadataURL: c.metadata,
 		Token: secret, UserAgent: "buoy/test (probe)", Version: "test",
-		Poll: 20 * time.Millisecond, Patience: 10 * time.Second, Progress: t.Logf,
+		Poll: 20 * time.Millisecond, EffectTimeout: 10 * time.Second, Progress: t.Logf,
 	}
 	for _, f := range mend {
 		f(&o)

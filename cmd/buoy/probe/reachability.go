@@ -25,14 +25,14 @@ const (
 // Machine is the machine in the cloud on which the probe runs.
 type Machine struct {
 	ID int
-	// Arrival is the machine's address at which the packets for the floating IP arrive.
-	Arrival netip.Addr
+	// LocalAddr is the machine's address at which the packets for the floating IP arrive.
+	LocalAddr netip.Addr
 	// API is the address of the cloud's API. It is the zero AddrPort if requests go through a proxy.
 	API netip.AddrPort
 }
 
-// Ways says whether the daemon's two probes from outside work in this cloud.
-type Ways struct {
+// Reachability says whether the daemon's two probes from outside work in this cloud.
+type Reachability struct {
 	// ToNeighbour counts connections from this machine to the floating IP, while another machine has the address.
 	ToNeighbour Tries `json:"to_floating_ip"`
 	// ToAPI counts connections from the floating IP to the cloud's API, while this machine has the address.
@@ -64,7 +64,7 @@ type reachabilityProber struct {
 // newReachabilityProber finds out which directions this machine can probe, and notes in the report why it cannot probe the
 // others.
 func (p *Probe) newReachabilityProber(ctx context.Context) reachabilityProber {
-	result := &p.report.Ways
+	result := &p.report.Reachability
 	skip := func(why string) reachabilityProber {
 		result.ToNeighbour.Untried, result.ToAPI.Untried = why, why
 		return reachabilityProber{}
@@ -101,14 +101,14 @@ func addressOfURL(ctx context.Context, text string) netip.AddrPort {
 }
 
 // probeAfterMove probes the direction that can be tested while holder has the address, and counts the tries in result.
-func (w reachabilityProber) probeAfterMove(ctx context.Context, holder int, result *Ways) {
+func (w reachabilityProber) probeAfterMove(ctx context.Context, holder int, result *Reachability) {
 	tries := &result.ToNeighbour
 	connect := func(ctx context.Context) error {
 		return network.HalfOpen(ctx, []netip.AddrPort{w.floating})[0]
 	}
 	if holder == w.here.ID {
 		tries = &result.ToAPI
-		connect = func(ctx context.Context) error { return network.ConnectFrom(ctx, w.here.Arrival, w.here.API) }
+		connect = func(ctx context.Context) error { return network.ConnectFrom(ctx, w.here.LocalAddr, w.here.API) }
 	}
 	for try := 0; tries.Untried == "" && try < triesPerMove && clock.Sleep(ctx, tryTimeout/5) == nil; try++ {
 		tryCtx, cancel := context.WithTimeout(ctx, tryTimeout)

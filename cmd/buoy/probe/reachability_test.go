@@ -16,13 +16,13 @@ func TestWaysAreMeasured(t *testing.T) {
 	}
 	defer l.Close()
 	open := netip.MustParseAddrPort(l.Addr().String())
-	w := reachabilityProber{here: Machine{ID: 101, Arrival: open.Addr(), API: open}, floating: open}
-	var got Ways
+	w := reachabilityProber{here: Machine{ID: 101, LocalAddr: open.Addr(), API: open}, floating: open}
+	var got Reachability
 	w.probeAfterMove(t.Context(), 102, &got)
-	if want := (Ways{ToNeighbour: Tries{Tried: 5, Answered: 5}}); got != want {
+	if want := (Reachability{ToNeighbour: Tries{Tried: 5, Answered: 5}}); got != want {
 		t.Errorf("while the other machine has the address: %+v", got)
 	}
-	w.here.Arrival = netip.MustParseAddr("192.0.2.1") // not an address of this machine, so nothing is sent
+	w.here.LocalAddr = netip.MustParseAddr("192.0.2.1") // not an address of this machine, so nothing is sent
 	w.probeAfterMove(t.Context(), 101, &got)
 	if got.ToAPI != (Tries{Tried: 5}) {
 		t.Errorf("from an address that this machine lacks: %+v", got)
@@ -56,7 +56,7 @@ func TestWaysThatCannotBeMeasured(t *testing.T) {
 		}
 		p.newReachabilityProber(t.Context())
 		matches := func(got, want string) bool { return strings.Contains(got, want) && (got == "") == (want == "") }
-		if got := p.report.Ways; !matches(got.ToNeighbour.Untried, c.toNeighbour) || !matches(got.ToAPI.Untried, c.toAPI) {
+		if got := p.report.Reachability; !matches(got.ToNeighbour.Untried, c.toNeighbour) || !matches(got.ToAPI.Untried, c.toAPI) {
 			t.Errorf("%+v: got %+v", c, got)
 		}
 	}

@@ -30,10 +30,10 @@ type Report struct {
 
 	// SameHolder is the answer to an assign to the machine that held the address. Second is the answer to an assign while
 	// the first move was under way. Each is nil if the request was not sent.
-	SameHolder *Answer `json:"same_holder"`
-	Second     *Answer `json:"second_while_moving"`
-	Limits     Limits  `json:"rate_limit"`
-	Ways       Ways    `json:"outside"`
+	SameHolder   *Answer      `json:"same_holder"`
+	Second       *Answer      `json:"second_while_moving"`
+	Limits       Limits       `json:"rate_limit"`
+	Reachability Reachability `json:"outside"`
 
 	machineNoun string // the cloud's word for a machine: droplet or server
 }
@@ -50,19 +50,19 @@ type Limits struct {
 
 // Move has the measurements of one move. A time is nil if its event was not seen.
 type Move struct {
-	To        int    `json:"to"`
-	Accept    Answer `json:"accept"`
-	State     string `json:"state"` // the action's last status
-	Accepted  *MS    `json:"accepted_ms"`
-	Completed *MS    `json:"completed_ms"`
-	Holder    *MS    `json:"holder_ms"`   // GET shows the new holder, unlocked
-	Metadata  *MS    `json:"metadata_ms"` // the metadata of the droplet where the probe runs shows it
-	LastOld   *MS    `json:"last_old_ms"` // the end of the last answer of the old holder
-	FirstNew  *MS    `json:"first_new_ms"`
-	Unserved  *MS    `json:"unserved_ms"`
-	Views     []View `json:"views"`
-	Failed    int    `json:"failed_requests"` // how many of the requests through the address have failed
-	Asked     int    `json:"requests"`
+	To         int    `json:"to"`
+	Accept     Answer `json:"accept"`
+	State      string `json:"state"` // the action's last status
+	Accepted   *MS    `json:"accepted_ms"`
+	Completed  *MS    `json:"completed_ms"`
+	Holder     *MS    `json:"holder_ms"`   // GET shows the new holder, unlocked
+	Metadata   *MS    `json:"metadata_ms"` // the metadata of the droplet where the probe runs shows it
+	LastOld    *MS    `json:"last_old_ms"` // the end of the last answer of the old holder
+	FirstNew   *MS    `json:"first_new_ms"`
+	ServiceGap *MS    `json:"unserved_ms"`
+	Views      []View `json:"views"`
+	Failed     int    `json:"failed_requests"` // how many of the requests through the address have failed
+	Requests   int    `json:"requests"`
 	// Held counts the connections that were open before the move, by their name in connectionOutcomes.
 	Held map[string]int `json:"open_connections"`
 
@@ -103,7 +103,7 @@ var timeRows = []struct {
 	{"holder", "GET shows the new holder, unlocked", func(m Move) *MS { return m.Holder }},
 	{"metadata", "metadata here shows it", func(m Move) *MS { return m.Metadata }},
 	{"first new", "first answer of the new holder", func(m Move) *MS { return m.FirstNew }},
-	{"unserved", "last old answer to first new one", func(m Move) *MS { return m.Unserved }},
+	{"unserved", "last old answer to first new one", func(m Move) *MS { return m.ServiceGap }},
 }
 
 // summariseTimes computes the distribution of each time.
@@ -182,8 +182,8 @@ func (r *Report) listFindings() [][2]string {
 		{"through the address", r.describeService()},
 		{"open connections", r.describeHeldConnections()},
 		{"metadata", r.describeMetadata()},
-		{"from a neighbour to it", r.Ways.ToNeighbour.String()},
-		{"from it to the API", r.Ways.ToAPI.String()},
+		{"from a neighbour to it", r.Reachability.ToNeighbour.String()},
+		{"from it to the API", r.Reachability.ToAPI.String()},
 		{"requests to the API", fmt.Sprintf("%d; limit %d, remaining %d, oldest expires in %s; refused with 429: %d",
 			r.Limits.Requests, r.Limits.Limit, r.Limits.Remaining, cmp.Or(r.Limits.ResetIn, "?"), r.Limits.Refused)},
 		{fmt.Sprintf(back, r.machineNoun, r.Home)},
@@ -243,7 +243,7 @@ func (r *Report) describeService() string {
 	}
 	requests, failed, silent := 0, 0, 0
 	for _, m := range r.Moves {
-		requests += m.Asked
+		requests += m.Requests
 		failed += m.Failed
 		if m.FirstNew == nil {
 			silent++

@@ -227,5 +227,5 @@ func filterPrivateAddrs(own []netip.Prefix, moving []netip.Addr) []string {
 // newHAProxyHost returns what package haproxycfg has to know about this machine. localAddrs are the addresses at which
 // packets for the floating IPs arrive.
 func (s *Setup) newHAProxyHost(m *facts, localAddrs []netip.Addr) haproxycfg.Host {
-	return haproxycfg.Host{Private: m.private, LocalAddrs: localAddrs, Usable: s.Machine.canDaemonOpen, SocketDir: findSocketDir()}
+	return haproxycfg.Host{Private: m.private, LocalAddrs: localAddrs, CanOpenSocket: s.Machine.canDaemonOpen, SocketDir: findSocketDir()}
 }

@@ -37,7 +37,7 @@ func (s *Setup) belongsToOtherCluster(ctx context.Context, m *facts) bool {
 	}
 	defer s.printIfSlow("waiting for %s to answer", s.Join)()
 	_, _, identifyErr := peernet.Identify(ctx, s.Join)
-	return identifyErr == nil && peernet.Accepts(ctx, id, s.Join) != nil
+	return identifyErr == nil && peernet.CheckAccepted(ctx, id, s.Join) != nil
 }
 
 // planJoin returns the plan for a machine that joins a cluster with a code.

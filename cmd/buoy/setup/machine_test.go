@@ -135,7 +135,7 @@ func (f *fakeMachine) findHAProxy() (*haproxycfg.Running, error) {
 	if f.haproxy == nil {
 		return nil, errStopped
 	}
-	r, err := haproxycfg.Of(f.haproxy.Pid)
+	r, err := haproxycfg.FindByPID(f.haproxy.Pid)
 	if err != nil {
 		return nil, err
 	}

@@ -207,7 +207,7 @@ func (s *Setup) offerReload(ctx context.Context, m *facts, withDaemon bool) erro
 		return err
 	}
 	stopNotice := s.printIfSlow("waiting for HAProxy to reload")
-	err := m.haproxy.Reread(ctx)
+	err := m.haproxy.ValidateAndReload(ctx)
 	stopNotice()
 	if err != nil {
 		return err

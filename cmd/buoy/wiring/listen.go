@@ -21,16 +21,16 @@ const (
 	socketMode = 0o660
 	// staleTimeout is the longest wait for another daemon's answer at the socket.
 	staleTimeout = time.Second
-	// OtherSocket is the remedy if the socket cannot be created.
-	OtherSocket = "set another path with socket: in the configuration"
+	// OtherSocketRemedy is the remedy if the socket cannot be created.
+	OtherSocketRemedy = "set another path with socket: in the configuration"
 )
 
 // ListenSocket listens on the unix socket at path. It replaces an existing socket only if no daemon answers there.
 func ListenSocket(ctx context.Context, path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return nil, remedy.Add(fmt.Errorf("socket: %w", err), OtherSocket)
+		return nil, remedy.Add(fmt.Errorf("socket: %w", err), OtherSocketRemedy)
 	}
-	stale, err := StaleSocket(ctx, path)
+	stale, err := IsStaleSocket(ctx, path)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func ListenSocket(ctx context.Context, path string) (net.Listener, error) {
 	var lc net.ListenConfig
 	l, err := lc.Listen(ctx, "unix", path)
 	if err != nil {
-		return nil, remedy.Add(fmt.Errorf("socket %s: %w", path, err), OtherSocket)
+		return nil, remedy.Add(fmt.Errorf("socket %s: %w", path, err), OtherSocketRemedy)
 	}
 	if err := os.Chmod(path, socketMode); err != nil {
 		return nil, errors.Join(fmt.Errorf("socket: %w", err), l.Close())
@@ -50,9 +50,9 @@ func ListenSocket(ctx context.Context, path string) (net.Listener, error) {
 	return l, nil
 }
 
-// StaleSocket reports whether path is a socket at which no daemon answers. An error says why no socket can be created at
+// IsStaleSocket reports whether path is a socket at which no daemon answers. An error says why no socket can be created at
 // path.
-func StaleSocket(ctx context.Context, path string) (bool, error) {
+func IsStaleSocket(ctx context.Context, path string) (bool, error) {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -60,7 +60,7 @@ func StaleSocket(ctx context.Context, path string) (bool, error) {
 	case err != nil:
 		return false, fmt.Errorf("socket: %w", err)
 	case info.Mode().Type() != fs.ModeSocket:
-		return false, remedy.Add(fmt.Errorf("socket %s: something else is there (%s)", path, info.Mode()), "move it away, or "+OtherSocket)
+		return false, remedy.Add(fmt.Errorf("socket %s: something else is there (%s)", path, info.Mode()), "move it away, or "+OtherSocketRemedy)
 	}
 	d := net.Dialer{Timeout: staleTimeout}
 	c, err := d.DialContext(ctx, "unix", path)
@@ -94,10 +94,10 @@ func (e *NotYetError) Error() string { return e.Err.Error() }
 
 func (e *NotYetError) Unwrap() error { return e.Err }
 
-// ListenError explains err, which occurred when listening on address. If the machine does not have the address yet, it
+// ExplainListenError explains err, which occurred when listening on address. If the machine does not have the address yet, it
 // returns a *NotYetError. If the machine has another address in that network, the configuration is probably another
 // node's.
-func ListenError(address string, err error) error {
+func ExplainListenError(address string, err error) error {
 	if !errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return err
 	}

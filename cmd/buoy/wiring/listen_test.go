@@ -46,13 +46,13 @@ func TestListenSocket(t *testing.T) {
 // A wrong address in a network of this machine is an error; any other address may still be configured.
 func TestListenError(t *testing.T) {
 	var later *NotYetError
-	if err := ListenError("198.51.100.1:7400", syscall.EADDRNOTAVAIL); !errors.As(err, &later) {
+	if err := ExplainListenError("198.51.100.1:7400", syscall.EADDRNOTAVAIL); !errors.As(err, &later) {
 		t.Errorf("another network's: %v, want to wait", err)
 	}
-	if err := ListenError("127.0.0.2:7400", syscall.EADDRNOTAVAIL); errors.As(err, &later) || !strings.Contains(err.Error(), "it is 127.0.0.1") {
+	if err := ExplainListenError("127.0.0.2:7400", syscall.EADDRNOTAVAIL); errors.As(err, &later) || !strings.Contains(err.Error(), "it is 127.0.0.1") {
 		t.Errorf("our own network's: %v, want to be told who we are", err)
 	}
-	if err := ListenError("198.51.100.1:7400", syscall.EADDRINUSE); errors.As(err, &later) {
+	if err := ExplainListenError("198.51.100.1:7400", syscall.EADDRINUSE); errors.As(err, &later) {
 		t.Errorf("a port in use: %v, want to end", err)
 	}
 }

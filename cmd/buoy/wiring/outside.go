@@ -18,8 +18,8 @@ import (
 // they share one machine, so the state of its network says nothing about any single member.
 func HasOutside(c *config.Config) bool { return !c.Node.Advertise.Addr().IsLoopback() }
 
-// Outside returns the options for probing over network whether clients reach the balancers.
-func Outside(c *config.Config, network outside.Network) *outside.Options {
+// OutsideOptions returns the options for probing over network whether clients reach the balancers.
+func OutsideOptions(c *config.Config, network outside.Network) *outside.Options {
 	o := &outside.Options{Network: network, Settings: OutsideSettings(c)}
 	switch {
 	case c.Provider.Layer2 != nil:
@@ -74,7 +74,7 @@ func (l *locator) fetchMetadata(ctx context.Context) {
 	if l.cfg.Provider.Cloud == nil {
 		return
 	}
-	provider, _ := Metadata(l.cfg.Provider) // The same call has just succeeded in LocalAddrs.
+	provider, _ := NewMetadataProvider(l.cfg.Provider) // The same call has just succeeded in LocalAddrs.
 	if describer, ok := provider.(assigner.Describer); ok {
 		if place, err := describer.Describe(ctx); err == nil && place.Public.IsValid() {
 			l.public = []netip.Addr{place.Public}

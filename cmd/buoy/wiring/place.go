@@ -31,7 +31,7 @@ func FindCloud(ctx context.Context, metadataURL string) (cloud clouds.Cloud, pla
 	for name := range Clouds {
 		go func() {
 			a := answer{}
-			provider, err := Metadata(config.Provider{Kind: name, Cloud: &config.Cloud{MetadataURL: metadataURL}})
+			provider, err := NewMetadataProvider(config.Provider{Kind: name, Cloud: &config.Cloud{MetadataURL: metadataURL}})
 			if d, ok := provider.(assigner.Describer); ok && err == nil {
 				if place, err := d.Describe(ctx); err == nil {
 					a = answer{clouds.Of(name), place}

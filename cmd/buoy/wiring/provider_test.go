@@ -13,7 +13,7 @@ func TestEveryCloudIsMade(t *testing.T) {
 		if (Clouds[c.Name] != nil) != (c.APIURL != "") {
 			t.Errorf("%s: an API at %q, and a provider of a cloud: %v", c.Name, c.APIURL, Clouds[c.Name] != nil)
 		} else if c.APIURL != "" {
-			if _, err := Metadata(config.Provider{Kind: c.Name, Cloud: &config.Cloud{}}); err != nil {
+			if _, err := NewMetadataProvider(config.Provider{Kind: c.Name, Cloud: &config.Cloud{}}); err != nil {
 				t.Errorf("%s: %v", c.Name, err)
 			}
 		}
