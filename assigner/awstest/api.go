@@ -45,13 +45,17 @@ func (s *Server) API() http.Handler {
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}
-		c := &call{Request: r, body: body, form: r.URL.Query(), signed: parseSignature(r.Header.Get("Authorization"))}
-		if r.Method == http.MethodPost && strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded") {
-			c.form, _ = url.ParseQuery(string(body)) // What it cannot parse is missing, and so refused.
-		}
-		answer, fault := s.answerCall(c)
+		answer, fault := s.answerCall(newCall(r, body))
 		s.send(w, r, answer, fault)
 	})
+}
+
+func newCall(r *http.Request, body []byte) *call {
+	c := &call{Request: r, body: body, form: r.URL.Query(), signed: parseSignature(r.Header.Get("Authorization"))}
+	if r.Method == http.MethodPost && strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded") {
+		c.form, _ = url.ParseQuery(string(body)) // What it cannot parse is missing, and so refused.
+	}
+	return c
 }
 
 // answerCall returns the answer to a request, and the fault that applies to it. The order is: network, journal, fault,
