@@ -51,11 +51,18 @@ func (r *Running) ProposeBridge(h Host, balancers []netip.Addr) Plan {
 		done = append(done, b.section)
 		p.addExpectProxyLines(b.section, all, h.Private)
 		if len(others) > 0 {
-			p.correctRules(b.section, others)
+			p.correctRules(b.section, h, others)
 		}
 	}
 	p.finish()
 	return *p
+}
+
+// AcceptsProxyAt reports whether the bind lines for this address have accept-proxy, so that every client must send the PROXY
+// protocol there.
+func (r *Running) AcceptsProxyAt(at netip.AddrPort) bool {
+	binds := parseFile(r.content, r.env).findBinds(at.Addr(), int(at.Port()))
+	return len(binds) > 0 && !slices.ContainsFunc(binds, func(b bind) bool { return !b.hasOption("accept-proxy") })
 }
 
 func excludeAddr(all []netip.Addr, one netip.Addr) []netip.Addr {
@@ -71,11 +78,13 @@ func (f *file) canBeCopied() bool {
 }
 
 // findClientBinds returns the binds at which clients of the floating IPs arrive, including binds for statistics. A bind with
-// an unknown address counts if its section serves a site.
+// an unknown address, or with the private address, counts only if its section serves a site.
 func (f *file) findClientBinds(h Host) (found []bind) {
 	for _, s := range f.sections {
 		for _, b := range s.binds {
-			if b.addr.IsUnspecified() || slices.Contains(h.LocalAddrs, b.addr) || !b.addr.IsValid() && f.hasSite(s) {
+			local := slices.Contains(h.LocalAddrs, b.addr)
+			certain := b.addr.IsUnspecified() || local && b.addr != h.Private
+			if certain || (local || !b.addr.IsValid()) && f.hasSite(s) {
 				found = append(found, b)
 			}
 		}
