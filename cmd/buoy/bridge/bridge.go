@@ -81,7 +81,7 @@ func New(cfg *config.Config, log hclog.Logger) (*Bridge, error) {
 	b.targets = newTargets(nil, prober{path: path, headerOptional: cfg.Bridge.ClientAddress == config.ClientAddressLost}, log)
 	b.setPorts(slices.Clone(cfg.Ports))
 	isClientAddr := func(a netip.AddrPort) bool { return slices.Contains(*b.clientAddrs.Load(), a) }
-	b.relay = &relay{targets: b.targets, log: log, isClientAddr: isClientAddr}
+	b.relay = &relay{targets: b.targets, log: log, isClientAddr: isClientAddr, private: cfg.Node.Advertise.Addr()}
 	return b, nil
 }
 
@@ -259,6 +259,7 @@ func (b *Bridge) pollDaemonStatus(ctx context.Context) error {
 	for {
 		if s, err := daemon.Status(ctx); err == nil {
 			peers = rankPeers(s, peers)
+			b.program.setMembers(b.cfg.Node.Advertise.Addr(), peers)
 			b.targets.setPeers(peers)
 			self, _ := s.Member(s.Self)
 			b.daemonSeesFault.Store(self.State == view.StateFault)

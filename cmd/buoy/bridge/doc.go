@@ -16,6 +16,9 @@
 // The bridge knows nothing of leaders and holders. It may act on a suspicion: only the cloud sends packets for the
 // floating IP, and one connection through another balancer does no harm.
 //
+// At AWS, clients arrive at the private address, where the other members also probe HAProxy and relay to it. The program
+// knows the members and lets their packets pass, so no connection is relayed twice, and a closed port refuses them.
+//
 // At rest this process sleeps most of the time. The program in the kernel wakes it up for a client, after which the
 // detector reads the listening sockets every 20 ms as long as more clients come, and then less and less often.
 //

@@ -24,7 +24,9 @@ const (
 	offsetOn        = 0 // 1 while the bridge gets new connections
 	offsetAwaiting  = 4 // how to report the next client (see below); the program resets the word to 0
 	offsetPorts     = 8
-	offsetAddresses = offsetPorts + 4*maxPorts
+	offsetPrivate   = offsetPorts + 4*maxPorts // this member's IPv4 address
+	offsetPeers     = offsetPrivate + 4        // the IPv4 addresses of the other members
+	offsetAddresses = offsetPeers + 4*maxPeers
 )
 
 // The values at offsetAwaiting.
@@ -62,10 +64,10 @@ func buildInstructions(addresses []netip.Addr, control, sockets, arrivals int) a
 	for i, a := range addresses {
 		code = append(code, buildAddressMatch(i, a.Is6(), family)...)
 	}
+	code = append(code, asm.Ja.Label("pass").WithSymbol(formatAddressLabel(len(addresses))))
+	code = append(code, buildPeerMatch(family)...)
 	return append(code,
-		asm.Ja.Label("pass").WithSymbol(formatAddressLabel(len(addresses))),
-
-		asm.LoadMem(asm.R1, words, offsetOn, asm.Word).WithSymbol("ours"),
+		asm.LoadMem(asm.R1, words, offsetOn, asm.Word).WithSymbol("client"),
 		asm.JEq.Imm(asm.R1, 0, "report"),
 
 		// A client of HTTP/3 gets "port unreachable" for UDP, and uses TCP.
@@ -104,6 +106,25 @@ func buildInstructions(addresses []netip.Addr, control, sockets, arrivals int) a
 		asm.Mov.Imm(asm.R0, drop).WithSymbol("drop"),
 		asm.Return(),
 	)
+}
+
+// buildPeerMatch returns the code at "ours". It lets a packet pass that another member sends to this member's address, and
+// continues at "client" for all others. Members probe HAProxy and relay to it there, so they must never reach the relay, even
+// if clients arrive at the same address.
+func buildPeerMatch(family asm.Register) asm.Instructions {
+	code := asm.Instructions{
+		asm.JNE.Imm(family, unix.AF_INET, "client").WithSymbol("ours"),
+		asm.LoadMem(asm.R1, packet, offsetLocalIP4, asm.Word),
+		asm.LoadMem(asm.R2, words, offsetPrivate, asm.Word),
+		asm.JNE.Reg(asm.R1, asm.R2, "client"),
+		asm.LoadMem(asm.R1, packet, offsetRemoteIP4, asm.Word),
+	}
+	for i := range maxPeers {
+		code = append(code,
+			asm.LoadMem(asm.R2, words, int16(offsetPeers+4*i), asm.Word),
+			asm.JEq.Reg(asm.R1, asm.R2, "pass"))
+	}
+	return code
 }
 
 // formatAddressLabel returns the name of the code for address i.

@@ -1,11 +1,14 @@
 package bridge
 
 import (
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"unsafe"
@@ -17,11 +20,13 @@ import (
 )
 
 const (
-	// slotSize is the number of bytes for one address in the control map. The addresses follow the control words and the
-	// ports.
+	// slotSize is the number of bytes for one address in the control map. The addresses follow the control words, the
+	// ports and the members.
 	slotSize = 16
 	// maxPorts is the number of ports that the program can know.
 	maxPorts = 16
+	// maxPeers is the number of other members that the program can know. A cluster has at most nine members.
+	maxPeers = 8
 )
 
 // program hands new connections for the service ports to the relay's listeners while it is on. It stays attached until
@@ -152,6 +157,30 @@ func (p *program) setPorts(ports []uint16) {
 		}
 		p.storeWord(offsetPorts+4*i, port)
 	}
+}
+
+// setMembers makes the program pass the packets from the peers to private, this member's address. Only IPv4 matters, because
+// no cloud delivers the clients of an IPv6 address to another address.
+func (p *program) setMembers(private netip.Addr, peers []peer) {
+	var addresses [maxPeers]netip.Addr
+	// The order by name keeps each peer in its slot when the ranking changes, so that no packet finds it missing.
+	peers = slices.SortedFunc(slices.Values(peers), func(a, b peer) int { return cmp.Compare(a.name, b.name) })
+	for i := range min(len(peers), maxPeers) {
+		addresses[i] = peers[i].address
+	}
+	for i, a := range addresses {
+		p.storeIPv4(offsetPeers+4*i, a)
+	}
+	p.storeIPv4(offsetPrivate, private)
+}
+
+// storeIPv4 stores an address in network order, or 0.0.0.0 if it is no IPv4 address.
+func (p *program) storeIPv4(offset int, a netip.Addr) {
+	word := uint32(0)
+	if a.Is4() {
+		word = binary.NativeEndian.Uint32(a.AsSlice())
+	}
+	p.storeWord(offset, word)
 }
 
 // dropCapabilities gives up all capabilities of all threads.

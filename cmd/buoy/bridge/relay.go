@@ -28,6 +28,7 @@ type relay struct {
 	targets *targets
 	// isClientAddr reports whether clients of this machine connect to address.
 	isClientAddr func(address netip.AddrPort) bool
+	private      netip.Addr // this member's address
 	log          hclog.Logger
 
 	running               sync.WaitGroup
@@ -57,6 +58,10 @@ func (r *relay) handleClient(ctx context.Context, client *net.TCPConn) {
 	if !r.isClientAddr(to) || r.targets.hasPeer(from.Addr()) {
 		resetConn(client) // a local user has connected to the listener, or a peer relays back to this machine
 		return
+	}
+	if to.Addr() == r.private && from.Addr().IsLoopback() {
+		// This is probeThroughBridge. The target must see the member's address, which its lists of allowed clients contain.
+		from = netip.AddrPortFrom(r.private, from.Port())
 	}
 	defer r.active.Add(-1)
 	if r.active.Add(1) > maxConnections {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net/netip"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -124,17 +125,22 @@ func (b *Bridge) maxRecoveryTime() time.Duration {
 	return longest + reportInterval
 }
 
-// probeThroughBridge reports whether a client of each port gets an answer through the bridge. The probe comes from this
-// machine's private address, because the program passes a request from a floating IP's local address to HAProxy.
+// probeThroughBridge reports whether a client of each port gets an answer through the bridge. The program passes a
+// request from a floating IP's local address to HAProxy. So the probe comes from this machine's private address, or from the
+// loopback address if clients arrive at the private address.
 func (b *Bridge) probeThroughBridge(ctx context.Context) bool {
 	if !b.targets.isReady() {
 		return false
 	}
-	p := prober{path: b.targets.prober.path, from: b.cfg.Node.Advertise.Addr()}
+	private := b.cfg.Node.Advertise.Addr()
 	answered := 0
 	for _, a := range *b.clientAddrs.Load() {
-		if a.Addr().Is6() != p.from.Is6() {
+		if a.Addr().Is6() != private.Is6() {
 			continue // the ports are the same in both families
+		}
+		p := prober{path: b.targets.prober.path, from: private}
+		if a.Addr() == private {
+			p.from = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 		}
 		if understood, err := p.tryDialect(ctx, a, b.targets.clientDialect(a.Port())); err != nil || !understood {
 			return false

@@ -82,3 +82,15 @@ func TestUsage(t *testing.T) {
 		}
 	}
 }
+
+// TestPortsOfPrivateAddress: where clients arrive at the private address, a socket that is bound to it, such as that for
+// HAProxy's peers, does not become a port that the bridge needs a target for.
+func TestPortsOfPrivateAddress(t *testing.T) {
+	b := idleBridge(new(testutil.Buffer))
+	b.cfg.Node.Advertise = netip.MustParseAddrPort("10.0.0.1:7400")
+	b.localAddrs.Store(&[]netip.Addr{b.cfg.Node.Advertise.Addr()})
+	got := b.clientPorts([]netip.AddrPort{netip.MustParseAddrPort("10.0.0.1:10000"), netip.MustParseAddrPort("0.0.0.0:443")})
+	if len(got) != 1 || got[0] != 443 {
+		t.Errorf("%v, want only 443", got)
+	}
+}

@@ -44,6 +44,8 @@ type site struct {
 	dir              string
 	client, lb1, lb2 *wire.Host
 	log              testutil.Buffer // of the bridge
+	reports          testutil.Buffer // what the bridge has told the daemon
+	localAddr        string          // where the metadata service says that clients arrive
 	bridge           *exec.Cmd
 	haproxy          map[string]*balancer
 	daemon           *http.Server
@@ -87,6 +89,7 @@ func newNetwork(t *testing.T) *site {
 	}
 	const netAdmin, bpf = 12, 39
 	s := &site{t: t, dir: t.TempDir(), haproxy: map[string]*balancer{}, capabilities: []uintptr{netAdmin, bpf}, release: make(chan struct{}), timeout: patience, ports: "80, 443"}
+	s.localAddr = anchor
 	s.must(os.Chmod(filepath.Dir(s.dir), 0o755)) // the bridge runs as nobody
 	for name, host := range map[string]**wire.Host{"client": &s.client, "lb1": &s.lb1, "lb2": &s.lb2} {
 		h, err := wire.NewHost(fmt.Sprintf("bridge%d-%s", os.Getpid(), name))
@@ -112,7 +115,7 @@ func newNetwork(t *testing.T) *site {
 	}
 	for _, h := range []*wire.Host{s.lb1, s.lb2} {
 		s.serve(h, metadata, func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, `{"interfaces": {"public": [{"anchor_ipv4": {"ip_address": %q}}]}}`, anchor)
+			fmt.Fprintf(w, `{"interfaces": {"public": [{"anchor_ipv4": {"ip_address": %q}}]}}`, s.localAddr)
 		})
 	}
 	s.must(writeCertificate(filepath.Join(s.dir, "cert.pem")))
@@ -197,7 +200,7 @@ func (s *site) startDaemon() {
 	s.must(os.Chmod(path, 0o666))
 	s.daemon = &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/bridge" {
-			_, _ = io.Copy(io.Discard, r.Body)
+			_, _ = io.Copy(&s.reports, r.Body)
 			return
 		}
 		s.mu.Lock()
