@@ -26,7 +26,7 @@ type Address struct {
 	Holder  string     // the ID of the machine that has the address; empty if it is unassigned
 	Region  string     // a region's slug (DigitalOcean), or a network zone (Hetzner Cloud)
 	Here    bool       // this machine can hold it: the address is in the same region
-	Blocked bool       // the cloud has blocked it because of abuse
+	Blocked bool       // it cannot be moved: the cloud has blocked it because of abuse, or one of the cloud's services uses it
 }
 
 // Lister is a provider whose cloud lists the floating IPs of an account.

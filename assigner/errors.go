@@ -80,6 +80,13 @@ var ErrFailed = errors.New("the cloud reports that the move has failed")
 // ErrNoAddress is part of the error if the cloud does not know the address.
 var ErrNoAddress = errors.New("it was deleted, or belongs to another account than the token")
 
+// ErrNoRights is part of the error if this machine lacks rights that [PolicyAdviser] can name.
+var ErrNoRights = errors.New("this machine lacks rights in the cloud")
+
+// ErrNoConnection is part of the error if a request got no connection to the cloud's API. Such an error says nothing about the
+// instance that the request was for.
+var ErrNoConnection = errors.New("no connection to the API")
+
 // ErrPartial is part of a self-test's error if only some of the addresses have failed.
 var ErrPartial = errors.New("the others could be claimed")
 

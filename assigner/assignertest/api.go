@@ -97,7 +97,7 @@ func testIdentity(t *testing.T, a *API) {
 		if assigner.ClassOf(err) != assigner.Own || !strings.Contains(err.Error(), "set "+a.Key) || len(err.Error()) > 500 {
 			t.Errorf("%s: %v; want an own fault with the remedy", name, err)
 		}
-		configured := a.provider(t, "secret-1", func(o *cloudhttp.Options) { o.MetadataURL, o.Instance = url, 102 })
+		configured := a.provider(t, "secret-1", func(o *cloudhttp.Options) { o.MetadataURL, o.Instance = url, "102" })
 		if self, err := configured.Self(t.Context()); err != nil || self != "102" {
 			t.Errorf("configured: %q, %v; want 102 without metadata", self, err)
 		}
@@ -148,7 +148,7 @@ func testNoConnection(t *testing.T, a *API) {
 
 // testHangingAPI: a request ends although the caller has set no deadline.
 func testHangingAPI(t *testing.T, a *API) {
-	p := a.provider(t, "secret-1", func(o *cloudhttp.Options) { o.Instance = 101 })
+	p := a.provider(t, "secret-1", func(o *cloudhttp.Options) { o.Instance = "101" })
 	if _, err := p.Holder(t.Context(), a.IP); err != nil { // reads what a claim needs
 		t.Fatal(err)
 	}

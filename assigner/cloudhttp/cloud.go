@@ -24,15 +24,17 @@ import (
 // claimTimeout bounds the one request that moves an address.
 const claimTimeout = 4 * time.Second
 
-// Options configure the provider of a cloud. TokenFile or Token, Node and Version are required.
+// Options configure the provider of a cloud. Node and Version are required, and so is TokenFile or Token if the
+// cloud has tokens.
 type Options struct {
 	TokenFile   string // read again when it changes
 	Token       string // replaces TokenFile if there is no file to watch
-	Instance    int64  // this machine's ID in the cloud; if 0, the metadata service is queried
+	Instance    string // this machine's ID in the cloud; if empty, the metadata service is queried
 	APIURL      string // empty for the cloud's own API; a path prefix is kept
 	MetadataURL string // empty for the cloud's own metadata service
 	Node        string // for the User-Agent: "buoy/VERSION (node=lb1; epoch=12)"
 	Version     string
+	FloatingIPs []netip.Addr // all addresses that the cluster manages; may be empty
 	Logger      hclog.Logger // if nil, nothing is logged
 	Dial        Dial         // lets tests replace TCP, for the API and the metadata service
 }
@@ -41,18 +43,18 @@ type Options struct {
 type Cloud struct {
 	Kind clouds.Cloud
 	// Identify reads this machine's ID from the metadata service. The provider sets it after New.
-	Identify func(ctx context.Context) (int64, error)
+	Identify func(ctx context.Context) (string, error)
 
 	Log       hclog.Logger
 	API       *url.URL
 	Client    *http.Client // for the cloud's SDK; sends through Transport
 	Transport *Transport
-	Token     *TokenFile
+	Token     *TokenFile // has no token if the cloud has none
 	Metadata  *Metadata
 	Reads     *rate.Limiter
 
-	self   atomic.Int64 // this machine's ID; 0 until it is known
-	claims sync.Map     // the last Claim of each netip.Addr
+	self   atomic.Pointer[string] // this machine's ID; nil until it is known
+	claims sync.Map               // the last Claim of each netip.Addr
 }
 
 // Claim records the last claim of an address. A claim counts as soon as one byte of its request was written.
@@ -73,7 +75,7 @@ func New(o Options, k clouds.Cloud) (*Cloud, error) {
 	if err != nil {
 		return nil, err
 	}
-	token, err := openToken(o)
+	token, err := openToken(o, k)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +86,7 @@ func New(o Options, k clouds.Cloud) (*Cloud, error) {
 		Kind: k, Log: o.Logger, API: api, Client: &http.Client{Transport: t, CheckRedirect: refuseRedirect}, Transport: t,
 		Token: token, Metadata: newMetadata(meta, o.Dial), Reads: reads,
 	}
-	c.self.Store(o.Instance)
+	c.SetID(o.Instance)
 	return c, nil
 }
 
@@ -117,48 +119,44 @@ func (c *Cloud) Close() {
 // PollRenewal reports whether the token was replaced since the last call; see [TokenFile.PollRenewal].
 func (c *Cloud) PollRenewal() bool { return c.Token.PollRenewal() }
 
-// Self returns this machine's ID as text.
+// Self returns this machine's ID. It queries the metadata service if the ID is neither configured nor known.
 func (c *Cloud) Self(ctx context.Context) (string, error) {
-	id, err := c.ID(ctx)
-	if err != nil {
-		return "", err
-	}
-	return strconv.FormatInt(id, 10), nil
-}
-
-// ID returns this machine's ID. It queries the metadata service if the ID is neither configured nor known.
-func (c *Cloud) ID(ctx context.Context) (int64, error) {
-	if id := c.KnownID(); id != 0 {
+	if id := c.KnownID(); id != "" {
 		return id, nil
 	}
 	id, err := c.Identify(ctx)
 	if err != nil {
 		k := c.Kind
-		return 0, assigner.Errorf(assigner.Own, "%s is auto, and %w: is this a %s of %s? Otherwise set provider.%s.%[1]s",
-			k.IDKey, err, k.Noun, k.Title, k.Name)
+		return "", assigner.Errorf(assigner.Own, "%s is auto, and %w: is this %s of %s? Otherwise set provider.%s.%[1]s",
+			k.IDKey, err, k.NounWithArticle(), k.Title, k.Name)
 	}
-	c.self.Store(id)
+	c.SetID(id)
 	return id, nil
 }
 
-// KnownID returns this machine's ID, 0 if it is not known yet.
-func (c *Cloud) KnownID() int64 { return c.self.Load() }
-
-// SetID sets this machine's ID if it is not known yet.
-func (c *Cloud) SetID(id int64) { c.self.CompareAndSwap(0, id) }
-
-// WriteClaim calls send, which makes the one request that moves ip to instance and returns the ID of the
-// resulting action. check runs before each write to the connection.
-func (c *Cloud) WriteClaim(ctx context.Context, ip netip.Addr, instance string, check func() error, send func(ctx context.Context, id int64) (action int64, err error)) (string, error) {
-	id, err := strconv.ParseInt(instance, 10, 64)
-	if err != nil || id < 1 {
-		return "", assigner.Errorf(assigner.Own, "%q is not the ID of a machine", instance)
+// KnownID returns this machine's ID, or "" if it is not known yet.
+func (c *Cloud) KnownID() string {
+	if id := c.self.Load(); id != nil {
+		return *id
 	}
+	return ""
+}
+
+// SetID sets this machine's ID if it is not known yet. An empty id changes nothing.
+func (c *Cloud) SetID(id string) {
+	if id != "" {
+		c.self.CompareAndSwap(nil, &id)
+	}
+}
+
+// WriteClaim calls send, which makes the one request that moves ip to instance. send returns the ID of the resulting action, or ""
+// if there is nothing to wait for. check runs before each write to the connection.
+func (c *Cloud) WriteClaim(ctx context.Context, ip netip.Addr, instance string, check func() error, send func(context.Context) (action string, err error)) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
 	ctx, p := withPermit(ctx, check)
 	defer p.stop(nil)
-	action, err := send(ctx, id)
+	action, err := send(ctx)
 	written, refusal := p.writeResult()
 	if written {
 		c.claims.Store(ip, Claim{instance, time.Now()})
@@ -168,10 +166,8 @@ func (c *Cloud) WriteClaim(ctx context.Context, ip netip.Addr, instance string, 
 		return "", &assigner.Error{Class: assigner.NoRight, Op: "write the request", Err: refusal}
 	case err != nil:
 		return "", err
-	case action < 1:
-		return "", NewInvalidAnswerError("the answer to the assign of %s names no action", ip)
 	}
-	return strconv.FormatInt(action, 10), nil
+	return action, nil
 }
 
 // LastClaim returns the last claim of ip; the zero Claim if there was none.

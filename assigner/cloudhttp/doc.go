@@ -1,4 +1,4 @@
-// Package cloudhttp has the common code of the providers that reach their cloud by HTTP, through an SDK.
+// Package cloudhttp has the common code of the providers that reach their cloud by HTTP.
 //
 // [Cloud] holds the configuration and the client. [Transport] sends a read within a rate limit and a
 // timeout, and a write only while the caller has the right to write (permit.go). [TokenFile] reads the

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"time"
@@ -33,26 +34,45 @@ func newMetadata(base *url.URL, dial Dial) *Metadata {
 	}}
 }
 
-// Get returns the content of path, and its URL for error messages. It takes at most a second.
+// MetadataAnswer is the answer to one request.
+type MetadataAnswer struct {
+	URL    string // for error messages
+	Status int
+	Header http.Header
+	Body   []byte
+}
+
+// Get returns the content of path, and its URL for error messages. Any status but 200 is an error.
 func (m *Metadata) Get(ctx context.Context, path string) (u string, content []byte, err error) {
+	answer, err := m.Send(ctx, http.MethodGet, path, nil)
+	if err != nil {
+		return answer.URL, nil, err
+	}
+	if answer.Status != http.StatusOK {
+		return answer.URL, nil, fmt.Errorf("the metadata service answers %d to %s", answer.Status, answer.URL)
+	}
+	return answer.URL, answer.Body, nil
+}
+
+// Send makes one request for path, with these headers. It takes at most a second.
+func (m *Metadata) Send(ctx context.Context, method, path string, header http.Header) (MetadataAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
-	u = m.Base.JoinPath(path).String()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u, nil)
+	answer := MetadataAnswer{URL: m.Base.JoinPath(path).String()}
+	req, err := http.NewRequestWithContext(ctx, method, answer.URL, nil)
 	if err != nil {
-		return u, nil, fmt.Errorf("ask the metadata service: %w", err)
+		return answer, fmt.Errorf("ask the metadata service: %w", err)
 	}
+	maps.Copy(req.Header, header)
 	resp, err := m.Client.Do(req)
 	if err != nil {
-		return u, nil, fmt.Errorf("the metadata service does not answer: %w", err)
+		return answer, fmt.Errorf("the metadata service does not answer: %w", err)
 	}
 	defer resp.Body.Close()
-	content, err = io.ReadAll(io.LimitReader(resp.Body, maxMetadata))
+	answer.Status, answer.Header = resp.StatusCode, resp.Header
+	answer.Body, err = io.ReadAll(io.LimitReader(resp.Body, maxMetadata))
 	if err != nil {
-		return u, nil, fmt.Errorf("the metadata service's answer is incomplete: %w", err)
+		return answer, fmt.Errorf("the metadata service's answer is incomplete: %w", err)
 	}
-	if resp.StatusCode != http.StatusOK {
-		return u, nil, fmt.Errorf("the metadata service answers %d to %s", resp.StatusCode, u)
-	}
-	return u, content, nil
+	return answer, nil
 }

@@ -76,10 +76,11 @@ func (p *permit) writeResult() (written bool, refusal error) {
 }
 
 // guardedConn is a connection to the API, below TLS. While it has a permit, each Write must pass the permit's check. It has
-// no permit during handshakes and GET requests. The type hides the ReadFrom of *net.TCPConn, which would bypass Write.
+// no permit during handshakes and reads. The type hides the ReadFrom of *net.TCPConn, which would bypass Write.
 type guardedConn struct {
 	net.Conn
 	permit atomic.Pointer[permit]
+	all    *sync.Map // the transport's open connections; may be nil
 }
 
 // Write writes b if the permit allows it.
@@ -97,6 +98,9 @@ func (c *guardedConn) Close() error {
 		if tcp, ok := c.Conn.(*net.TCPConn); ok {
 			_ = tcp.SetLinger(0)
 		}
+	}
+	if c.all != nil {
+		c.all.Delete(c)
 	}
 	return c.Conn.Close()
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/buoy-lb/buoy/assigner/clouds"
 )
 
 // TestRenewed: a new token is reported once, and a file that cannot be used is not reported.
@@ -21,7 +23,7 @@ func TestRenewed(t *testing.T) {
 		}
 	}
 	replace("first\n")
-	token, err := openToken(Options{TokenFile: path, Logger: hclog.NewNullLogger()})
+	token, err := openToken(Options{TokenFile: path, Logger: hclog.NewNullLogger()}, clouds.Of("digitalocean"))
 	if err != nil {
 		t.Fatal(err)
 	}

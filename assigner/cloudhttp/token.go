@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
@@ -44,8 +45,11 @@ type TokenFile struct {
 	reported atomic.Uint64 // how many tokens had been replaced at the last call of PollRenewal
 }
 
-// openToken returns the token of o. Each error wraps a [*textfile.Error].
-func openToken(o Options) (*TokenFile, error) {
+// openToken returns the token of o; an empty token if the cloud k has none. Each error wraps a [*textfile.Error].
+func openToken(o Options, k clouds.Cloud) (*TokenFile, error) {
+	if !k.HasToken() {
+		return &TokenFile{generation: 1}, nil
+	}
 	if o.Token != "" {
 		return &TokenFile{token: o.Token, generation: 1}, nil
 	}

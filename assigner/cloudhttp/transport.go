@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,8 +36,8 @@ type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 // newTokenHeader is added to each answer. It says how to replace the token, for [NewRefusalError].
 const newTokenHeader = "Buoy-New-Token"
 
-// Transport sends the requests of a cloud's SDK, with the token and a User-Agent. Reads keep to the rate
-// limit; a request that changes something needs a permit.
+// Transport sends the requests of a provider, with a User-Agent and, if the cloud has tokens, with the token. A provider without
+// a token signs its requests itself. Reads keep to the rate limit; a request that changes something needs a permit.
 type Transport struct {
 	*http.Transport
 	options Options
@@ -44,6 +45,7 @@ type Transport struct {
 	rights  string // the rights that the token needs, for error messages
 	reads   *rate.Limiter
 	quota   atomic.Pointer[quota]
+	open    sync.Map // has each open *guardedConn as a key
 }
 
 // newTransport returns a transport that uses the proxies of the environment.
@@ -58,21 +60,43 @@ func newTransport(o Options, token *TokenFile, reads *rate.Limiter) *Transport {
 	// A permit belongs to a connection, and HTTP/2 would send several requests on one.
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
-	return &Transport{options: o, token: token, reads: reads, Transport: &http.Transport{
+	t := &Transport{options: o, token: token, reads: reads}
+	t.Transport = &http.Transport{
 		Proxy: http.ProxyFromEnvironment,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			c, err := o.Dial(ctx, network, addr)
 			if err != nil {
 				return nil, err
 			}
-			return &guardedConn{Conn: c}, nil
+			guarded := &guardedConn{Conn: c, all: &t.open}
+			t.open.Store(guarded, nil)
+			return guarded, nil
 		},
 		Protocols:              &protocols,
 		TLSHandshakeTimeout:    tlsTimeout,
 		MaxIdleConnsPerHost:    2,
 		IdleConnTimeout:        idleTimeout,
 		MaxResponseHeaderBytes: 64 << 10,
-	}}
+	}
+	return t
+}
+
+// CloseAllConnections also closes the connections that are in use, so that their requests fail at once.
+func (t *Transport) CloseAllConnections() {
+	t.CloseIdleConnections()
+	for conn := range t.open.Range {
+		_ = conn.(*guardedConn).Close()
+	}
+}
+
+type readKey struct{}
+
+// MarkAsRead returns a context for a POST that changes nothing, and so needs no permit.
+func MarkAsRead(ctx context.Context) context.Context { return context.WithValue(ctx, readKey{}, true) }
+
+// isRead reports whether req changes nothing.
+func isRead(req *http.Request) bool {
+	return req.Method == http.MethodGet || req.Method == http.MethodHead || req.Context().Value(readKey{}) != nil
 }
 
 // RoundTrip sends one request. The error is a [*ConnectError] if it got no connection.
@@ -80,7 +104,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if permitFromContext(req.Context()) != nil {
 		return t.sendRequest(req, func() {})
 	}
-	if req.Method != http.MethodGet && req.Method != http.MethodHead {
+	if !isRead(req) {
 		if req.Body != nil {
 			_ = req.Body.Close()
 		}
@@ -110,7 +134,13 @@ func (t *Transport) sendRequest(req *http.Request, done func()) (*http.Response,
 		},
 	})
 	req = req.Clone(ctx)
-	req.Header.Set("Authorization", "Bearer "+t.token.refreshToken())
+	if token := t.token.refreshToken(); token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	if p == nil {
+		// With this key, net/http repeats a POST like a GET if a kept connection turns out to be closed. The key is not sent.
+		req.Header["Idempotency-Key"] = nil
+	}
 	req.Header.Set("User-Agent", fmt.Sprintf("buoy/%s (node=%s; epoch=%d)", t.options.Version, t.options.Node, assigner.Epoch(ctx)))
 	resp, err := t.Transport.RoundTrip(req)
 	if p != nil {
@@ -139,8 +169,8 @@ func (e *ConnectError) Error() string {
 	return fmt.Sprintf("no connection to the API (check route, DNS, proxy and clock): %v", e.err)
 }
 
-// Unwrap returns the cause.
-func (e *ConnectError) Unwrap() error { return e.err }
+// Unwrap returns the cause, and assigner.ErrNoConnection.
+func (e *ConnectError) Unwrap() []error { return []error{e.err, assigner.ErrNoConnection} }
 
 // drainingBody is the body of an answer. Close reads it to its end, since net/http reuses a connection only then, and
 // the SDKs stop at the end of the JSON.

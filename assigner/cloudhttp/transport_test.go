@@ -54,7 +54,7 @@ func TestDeadNameserver(t *testing.T) {
 
 func newCloud(t *testing.T, log hclog.Logger) *Cloud {
 	t.Helper()
-	c, err := New(Options{Token: "secret", Logger: log}, clouds.Cloud{APIURL: "https://cloud.example/", MetadataURL: "http://169.254.169.254/", ReadsPerSecond: 1})
+	c, err := New(Options{Token: "secret", Logger: log}, clouds.Cloud{TokenFile: "token", APIURL: "https://cloud.example/", MetadataURL: "http://169.254.169.254/", ReadsPerSecond: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestOptionsAreChecked(t *testing.T) {
 		"https://u:pa55@api.example/":   "",
 		"https://api.example/?q=1":      "",
 	} {
-		k := clouds.Cloud{APIURL: "https://cloud.example/", MetadataURL: "http://169.254.169.254/"}
+		k := clouds.Cloud{TokenFile: "token", APIURL: "https://cloud.example/", MetadataURL: "http://169.254.169.254/"}
 		c, err := New(Options{Token: "secret", APIURL: given}, k)
 		switch {
 		case want == "" && err == nil:
@@ -89,7 +89,7 @@ func TestOptionsAreChecked(t *testing.T) {
 		}
 	}
 	var token *textfile.Error
-	if _, err := New(Options{TokenFile: t.TempDir() + "/absent"}, clouds.Cloud{APIURL: "https://a/", MetadataURL: "http://b/"}); !errors.As(err, &token) {
+	if _, err := New(Options{TokenFile: t.TempDir() + "/absent"}, clouds.Cloud{TokenFile: "token", APIURL: "https://a/", MetadataURL: "http://b/"}); !errors.As(err, &token) {
 		t.Errorf("without a token: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func (p *Provider) Describe(ctx context.Context) (place assigner.Place, err erro
 // Addresses lists the account's reserved IPs of both families. It also reads this droplet, to learn its region and to make
 // sure that the token can see who holds an address.
 func (p *Provider) Addresses(ctx context.Context) ([]assigner.Address, error) {
-	self, err := p.ID(ctx)
+	self, err := p.SelfNumber(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -100,7 +100,7 @@ func (p *Provider) checkSeesDroplets(ctx context.Context) error {
 	if p.seesDroplets.Load() == p.Token.Generation() {
 		return nil
 	}
-	self, err := p.ID(ctx)
+	self, err := p.SelfNumber(ctx)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (p *Provider) Prepare(ctx context.Context, ip netip.Addr, instance string, 
 // Claim requests the address: POST .../{ip}/actions. It returns the ID of DigitalOcean's action.
 func (p *Provider) Claim(ctx context.Context, ip netip.Addr, instance string, check func() error) (string, error) {
 	ip = canonicalIP(ip)
-	return p.WriteClaim(ctx, ip, instance, check, func(ctx context.Context, droplet int64) (int64, error) {
+	return p.WriteNumberedClaim(ctx, ip, instance, check, func(ctx context.Context, droplet int64) (int64, error) {
 		action, err := p.selectFamilyAPI(ip).assignAddress(ctx, ip.String(), int(droplet))
 		switch {
 		case err != nil:

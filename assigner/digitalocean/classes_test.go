@@ -163,7 +163,7 @@ var claims = []faultCase{
 	}, want: assigner.Own, text: "cannot leave its region"},
 	{name: "422 for a reason never heard of", inject: with(dotest.Fault{Method: http.MethodPost, Status: 422, Effect: dotest.Refuse}), want: assigner.Pending, text: "422", later: assigner.Own},
 	{name: "409", inject: with(dotest.Fault{Method: http.MethodPost, Status: 409, Effect: dotest.Refuse}), want: assigner.Pending, text: "409", later: assigner.Own},
-	{name: "no such droplet", inject: func(*trial) {}, configure: func(o *Options) { o.Instance = 999 }, want: assigner.Own, text: "droplet 999"},
+	{name: "no such droplet", inject: func(*trial) {}, configure: func(o *Options) { o.Instance = "999" }, want: assigner.Own, text: "droplet 999"},
 	{name: "token may only read", inject: func(r *trial) {
 		r.AddToken("lb1", "dop_v1_lb1", "reserved_ip:read", "droplet:read", "actions:read")
 	}, want: assigner.Own, text: "reserved_ip:update"},

@@ -79,7 +79,7 @@ func (p *Provider) Hint(ctx context.Context) (ips []netip.Addr, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if known := p.KnownID(); known != 0 && known != m.Droplet {
+	if known := p.KnownNumber(); known != 0 && known != m.Droplet {
 		return nil, fmt.Errorf("the metadata is droplet %d's, this node claims for droplet %d", m.Droplet, known)
 	}
 	for _, r := range []reservedStatus{m.Reserved.IPv4, m.Reserved.IPv6, m.Floating.IPv4} {

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -73,7 +74,7 @@ func stubProvider(t testing.TB, url string) *Provider {
 	t.Helper()
 	path := t.TempDir() + "/do-token"
 	writeToken(t, path, "secret")
-	p, err := New(Options{TokenFile: path, APIURL: url, Instance: lb1, Node: "lb1", Version: "1.2.3"})
+	p, err := New(Options{TokenFile: path, APIURL: url, Instance: fmt.Sprint(lb1), Node: "lb1", Version: "1.2.3"})
 	if err != nil {
 		t.Fatal(err)
 	}

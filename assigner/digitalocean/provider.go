@@ -53,7 +53,7 @@ func New(o cloudhttp.Options) (*Provider, error) {
 		return nil, err
 	}
 	p := &Provider{Cloud: cloud, minClaimInterval: claimInterval}
-	cloud.Identify = p.readDropletID
+	cloud.Identify = cloudhttp.IdentifyByNumber(p.readDropletID)
 	p.api, err = godo.New(cloud.Client, godo.SetBaseURL(cloud.API.String()))
 	if err != nil {
 		return nil, fmt.Errorf("set up the API client: %w", err)
@@ -70,7 +70,7 @@ func (p *Provider) readDropletID(ctx context.Context) (int64, error) {
 // SelfTest checks that the token is valid and can see droplets, and that the address exists in this droplet's region.
 // For an IPv6 address it also checks that the token can see actions.
 func (p *Provider) SelfTest(ctx context.Context, ip netip.Addr) error {
-	self, err := p.ID(ctx)
+	self, err := p.SelfNumber(ctx)
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (p *Provider) readRegion(ctx context.Context, id int64) (region string, err
 	if droplet.Region != nil {
 		region = droplet.Region.Slug
 	}
-	if id == p.KnownID() && region != "" {
+	if id == p.KnownNumber() && region != "" {
 		p.region.Store(region)
 	}
 	return region, nil
@@ -143,7 +143,7 @@ func (p *Provider) checkRegion(ctx context.Context, r *reservation, droplet int6
 		return nil
 	}
 	region, known := p.region.Load().(string)
-	if !known || droplet != p.KnownID() {
+	if !known || droplet != p.KnownNumber() {
 		region, err = p.readRegion(ctx, droplet)
 		if err != nil {
 			return nil // the region is not known

@@ -3,6 +3,7 @@ package digitalocean
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"strconv"
@@ -51,16 +52,16 @@ func TestSelfTest(t *testing.T) {
 		text    string // part of the error; "" = passes
 	}{
 		"good":              {func(*account, *Options) {}, ""},
-		"good, configured":  {func(_ *account, o *Options) { o.Instance = lb1 }, ""},
+		"good, configured":  {func(_ *account, o *Options) { o.Instance = fmt.Sprint(lb1) }, ""},
 		"address elsewhere": {func(a *account, _ *Options) { _ = a.Steal(ip, lb2) }, ""},
-		"no such droplet":   {func(_ *account, o *Options) { o.Instance = 999 }, "no droplet 999"},
+		"no such droplet":   {func(_ *account, o *Options) { o.Instance = "999" }, "no droplet 999"},
 		"token revoked":     {func(a *account, _ *Options) { a.RevokeToken("lb1") }, "token"},
 		"token sees no holder": {func(a *account, _ *Options) {
 			a.AddToken("lb1", "dop_v1_lb1", "reserved_ip:read", "reserved_ip:update")
 		}, "scope"},
 		"wrong region": {func(a *account, o *Options) {
 			a.AddDroplet(dotest.Droplet{ID: 103, Name: "lb3", Region: "ams3"})
-			o.Instance = 103
+			o.Instance = "103"
 		}, "region"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -2,6 +2,7 @@ package digitalocean
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log"
 	"net"
@@ -28,7 +29,7 @@ func TestSelfTestKeepsTheConnectionWarm(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newTrial(t, ip, func(o *Options) { o.Instance = lb1 })
+				r := newTrial(t, ip, func(o *Options) { o.Instance = fmt.Sprint(lb1) })
 				var dials atomic.Int32
 				api := serveOverPipes(t, &http.Server{Handler: r.API(), IdleTimeout: c.idle, ErrorLog: log.New(io.Discard, "", 0)})
 				r.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -50,7 +50,7 @@ func findFirstPrivateIP(networks string) netip.Addr {
 // Addresses lists the project's floating IPs. It also reads this server, to learn its network zone and to make sure that
 // the token belongs to the server's project.
 func (p *Provider) Addresses(ctx context.Context) (out []assigner.Address, err error) {
-	self, err := p.ID(ctx)
+	self, err := p.SelfNumber(ctx)
 	if err != nil {
 		return nil, err
 	}

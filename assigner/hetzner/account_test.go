@@ -99,7 +99,7 @@ func TestAddressesNeedAToken(t *testing.T) {
 		status int
 	}{
 		"deleted":         {func(p *project, _ *Options) { p.DeleteToken("secret-of-lb1") }, http.StatusUnauthorized},
-		"another project": {func(_ *project, o *Options) { o.Instance = 999 }, http.StatusNotFound},
+		"another project": {func(_ *project, o *Options) { o.Instance = "999" }, http.StatusNotFound},
 		"no answer":       {func(_ *project, o *Options) { o.APIURL = "http://127.0.0.1:1" }, 0},
 	} {
 		project := newProject(t)

@@ -3,6 +3,7 @@ package hetzner
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -154,7 +155,7 @@ func stubProvider(t testing.TB, url string) *Provider {
 	t.Helper()
 	path := t.TempDir() + "/hcloud-token"
 	writeToken(t, path, "secret")
-	p, err := New(Options{TokenFile: path, APIURL: url, Instance: lb1, Node: "lb1", Version: "1.2.3"})
+	p, err := New(Options{TokenFile: path, APIURL: url, Instance: fmt.Sprint(lb1), Node: "lb1", Version: "1.2.3"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package hetzner
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -233,9 +234,9 @@ func TestSelfTest(t *testing.T) {
 		text    string
 	}{
 		"good":              {func(*project, *Options) {}, 0, ""},
-		"good, configured":  {func(_ *project, o *Options) { o.Instance = lb1 }, 0, ""},
+		"good, configured":  {func(_ *project, o *Options) { o.Instance = fmt.Sprint(lb1) }, 0, ""},
 		"address elsewhere": {func(p *project, _ *Options) { _ = p.Steal(ip, lb2) }, 0, ""},
-		"no such server":    {func(_ *project, o *Options) { o.Instance = 999 }, assigner.Own, "no server 999"},
+		"no such server":    {func(_ *project, o *Options) { o.Instance = "999" }, assigner.Own, "no server 999"},
 		"token deleted":     {func(p *project, _ *Options) { p.DeleteToken("secret-of-lb1") }, assigner.Own, "token"},
 		"no such address":   {func(p *project, _ *Options) { p.DeleteFloatingIP(ip) }, assigner.Own, "no floating IP 203.0.113.10"},
 		"blocked":           {func(p *project, _ *Options) { p.Block(ip, true) }, assigner.Shared, "blocked by Hetzner"},

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"strconv"
 
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
@@ -13,9 +14,30 @@ const cloudIDFile = "machine.json"
 // CloudID is the ID of this machine in the cloud. It is valid only until the next boot, because the disk may then be in
 // another machine, or be a copy.
 type CloudID struct {
-	Boot     string `json:"boot"`
-	Provider string `json:"provider"`
-	ID       int64  `json:"id"`
+	Boot     string     `json:"boot"`
+	Provider string     `json:"provider"`
+	ID       InstanceID `json:"id"`
+}
+
+// InstanceID is a machine's ID as text. An ID that is a number is stored as a JSON number, because older builds expect that.
+type InstanceID string
+
+// MarshalJSON encodes id as a number if it is one.
+func (id InstanceID) MarshalJSON() ([]byte, error) {
+	if n, err := strconv.ParseInt(string(id), 10, 64); err == nil && strconv.FormatInt(n, 10) == string(id) {
+		return []byte(id), nil
+	}
+	return json.Marshal(string(id))
+}
+
+// UnmarshalJSON decodes a number or a text.
+func (id *InstanceID) UnmarshalJSON(b []byte) error {
+	var number int64
+	if json.Unmarshal(b, &number) == nil {
+		*id = InstanceID(strconv.FormatInt(number, 10))
+		return nil
+	}
+	return json.Unmarshal(b, (*string)(id))
 }
 
 type storedCloudID struct {

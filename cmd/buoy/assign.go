@@ -69,7 +69,7 @@ func (o *assignCommand) run(cmd *cobra.Command) error {
 		return err
 	}
 	cloud, err := digitalocean.New(cloudhttp.Options{
-		Token: token, Instance: int64(o.droplet), APIURL: apiURL, Node: "assign", Version: version,
+		Token: token, Instance: fmt.Sprint(o.droplet), APIURL: apiURL, Node: "assign", Version: version,
 	})
 	if err != nil {
 		return &usageError{cmd.CommandPath(), fmt.Errorf("%s: %w", apiURLVariable, err)}

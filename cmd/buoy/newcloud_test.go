@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -35,12 +34,9 @@ func acmeMain() {
 		if err != nil {
 			return nil, err
 		}
-		c.Identify = func(ctx context.Context) (int64, error) {
+		c.Identify = func(ctx context.Context) (string, error) {
 			_, id, err := c.Metadata.Get(ctx, c.Kind.IDPath)
-			if err != nil {
-				return 0, err
-			}
-			return strconv.ParseInt(string(id), 10, 64)
+			return string(id), err
 		}
 		return acme{c}, nil
 	}
@@ -53,9 +49,9 @@ func (p acme) Holder(ctx context.Context, ip netip.Addr) (assigner.Holding, erro
 }
 
 func (p acme) Claim(ctx context.Context, ip netip.Addr, instance string, check func() error) (string, error) {
-	return p.WriteClaim(ctx, ip, instance, check, func(ctx context.Context, _ int64) (int64, error) {
+	return p.WriteClaim(ctx, ip, instance, check, func(ctx context.Context) (string, error) {
 		_, err := p.call(ctx, http.MethodPost, ip, instance)
-		return 1, err
+		return "", err
 	})
 }
 

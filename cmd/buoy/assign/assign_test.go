@@ -22,7 +22,7 @@ var (
 func TestSlowConnectionIsNotPermanent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, err := digitalocean.New(cloudhttp.Options{
-			Token: "dop_v1_test", Instance: 101,
+			Token: "dop_v1_test", Instance: "101",
 			Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 				<-ctx.Done()
 				return nil, ctx.Err()
@@ -68,7 +68,7 @@ func TestMoveEndsWhenTheAddressHasArrived(t *testing.T) {
 				if c.fault.Effect != dotest.Pass {
 					cloud.Inject(c.fault)
 				}
-				p, err := digitalocean.New(cloudhttp.Options{Token: "dop_v1_test", Instance: 101, APIURL: "http://api.example/", Dial: cloud.Dialer(101)})
+				p, err := digitalocean.New(cloudhttp.Options{Token: "dop_v1_test", Instance: "101", APIURL: "http://api.example/", Dial: cloud.Dialer(101)})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
-	"strconv"
 
 	"github.com/buoy-lb/buoy/assigner/clouds"
 )
@@ -148,9 +147,6 @@ func (p Provider) listSettings() []setting {
 	return keys
 }
 
-func formatInstance(id int64) string {
-	if id == 0 {
-		return "auto"
-	}
-	return strconv.FormatInt(id, 10)
+func formatInstance(id string) string {
+	return cmp.Or(id, "auto")
 }

@@ -104,9 +104,10 @@ type Provider struct {
 
 // Cloud configures a provider that uses the API of a cloud.
 type Cloud struct {
-	TokenFile           string
-	Instance            int64  // this machine's ID in the cloud; if 0, the metadata service supplies it
-	APIURL, MetadataURL string // both end with "/"
+	TokenFile   string // empty if the cloud has no tokens
+	Instance    string // this machine's ID in the cloud; if empty, the metadata service supplies it
+	APIURL      string // ends with "/"; empty if it depends on the region, see wiring.FindAPIURL
+	MetadataURL string // ends with "/"
 }
 
 // Command configures an operator's own programs. The arguments of Claim and Holder may contain {ip} and {instance}.

@@ -251,7 +251,7 @@ func TestHetznerProvider(t *testing.T) {
 	c = mustParse(t, strings.Replace(both, "{digitalocean: {}}",
 		"{hetzner: {token_file: /t, server_id: 123, api_url: 'http://10.0.0.9/v1', metadata_url: 'http://10.0.0.9', verify_interval: 5s}}", 1))
 	want = Provider{Kind: "hetzner", VerifyInterval: 5 * time.Second, Cloud: &Cloud{
-		TokenFile: "/t", Instance: 123, APIURL: "http://10.0.0.9/v1/", MetadataURL: "http://10.0.0.9/",
+		TokenFile: "/t", Instance: "123", APIURL: "http://10.0.0.9/v1/", MetadataURL: "http://10.0.0.9/",
 	}}
 	if !reflect.DeepEqual(c.Provider, want) {
 		t.Errorf("got %+v, want %+v", c.Provider.Cloud, want.Cloud)

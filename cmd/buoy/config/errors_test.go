@@ -84,12 +84,12 @@ func TestErrorOfEveryKey(t *testing.T) {
 		{"node: {listen: 10.0.0.1, data_dir: data}", "2:36", `node.data_dir: found "data"; allowed: an absolute path`},
 		{"node: {listen: 10.0.0.1, allow_public_listen: 1}", "2:47", `node.allow_public_listen: found the number 1; allowed: true or false`},
 		// Provider.
-		{"provider:", "4:1", `provider: missing; required: one of digitalocean, hetzner, layer2, command`},
-		{"provider: {}", "4:1", `provider: found none; required: exactly one of digitalocean, hetzner, layer2, command`},
+		{"provider:", "4:1", `provider: missing; required: one of digitalocean, hetzner, aws, layer2, command`},
+		{"provider: {}", "4:1", `provider: found none; required: exactly one of digitalocean, hetzner, aws, layer2, command`},
 		{"provider: {digitalocan: }", "4:12", `provider.digitalocan: unknown key; did you mean digitalocean?`},
 		{"provider: {digitalocean: , command: {claim: [/bin/a, '{ip}']}}", "4:1", `provider: found digitalocean and command; required: exactly one of`},
 		{"provider: digitalocean", "4:11", `provider: found "digitalocean"; allowed: a mapping, such as {digitalocean: }`},
-		{"provider: {aws: }", "4:12", `provider: found aws; required: exactly one of digitalocean, hetzner, layer2, command`},
+		{"provider: {gcp: }", "4:12", `provider: found gcp; required: exactly one of digitalocean, hetzner, aws, layer2, command`},
 		{"provider: {digitalocean: {interval: 5s}}", "4:27", `provider.digitalocean.interval: unknown key; did you mean verify_interval?`},
 		{"provider: {digitalocean: , token_file: /t}", "4:28", `provider.token_file: unknown key; write token_file inside provider.digitalocean`},
 		{"provider: {layer2: }", "4:12", `provider.layer2.interface: missing; required: the network interface that carries the addresses`},
@@ -257,7 +257,7 @@ func TestAllErrorsInTheOrderOfTheFile(t *testing.T) {
 	want := `buoy.yaml:1:1: clustr: unknown key; did you mean cluster?
     1 | clustr: web
       | ^
-buoy.yaml:1:1: provider: missing; required: one of digitalocean, hetzner, layer2, command
+buoy.yaml:1:1: provider: missing; required: one of digitalocean, hetzner, aws, layer2, command
     1 | clustr: web
       | ^
 buoy.yaml:3:11: priority: found the number 0; allowed: a whole number, 1..255 (255 = the owner of the address)

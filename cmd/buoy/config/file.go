@@ -226,8 +226,10 @@ func (s *section) validateFloatingIPs(c *Config) {
 	v4 := len(slices.DeleteFunc(slices.Clone(c.FloatingIPs), netip.Addr.Is6))
 	v6 := len(c.FloatingIPs) - v4
 	switch cloud := clouds.Of(c.Provider.Kind); {
+	case cloud.OnlyIPv4 && v6 > 0:
+		s.addProblem(findPosition(s.entries["floating_ips"].value), "floating_ips: found an IPv6 address; allowed with provider %s: only IPv4; remove it", cloud.Name)
 	case !c.Spread && cloud.MaxPerInstance == 1 && max(v4, v6) > 1:
-		s.addProblem(findPosition(s.entries["floating_ips"].value), "floating_ips: found %d IPv4 and %d IPv6 addresses; allowed with provider %s: at most one of each, since a %s cannot hold two; to share more among the balancers, set spread: true", v4, v6, cloud.Name, cloud.Noun)
+		s.addProblem(findPosition(s.entries["floating_ips"].value), "floating_ips: found %d IPv4 and %d IPv6 addresses; allowed with provider %s: at most one of each, since %s cannot hold two; to share more among the balancers, set spread: true", v4, v6, cloud.Name, cloud.NounWithArticle())
 	case !c.Spread:
 		return // The remaining rules concern spread.
 	case c.Provider.Command != nil || c.Provider.Layer2 != nil:

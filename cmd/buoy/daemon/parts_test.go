@@ -33,7 +33,7 @@ func TestCloseLeavesTheCloud(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := &config.Config{Provider: config.Provider{Kind: "digitalocean", Cloud: &config.Cloud{
-		TokenFile: token, Instance: 1001, APIURL: cloud.URL + "/", MetadataURL: cloud.URL + "/",
+		TokenFile: token, Instance: "1001", APIURL: cloud.URL + "/", MetadataURL: cloud.URL + "/",
 	}}}
 	p := &parts{cfg: cfg, log: hclog.NewNullLogger(), metrics: api.NewMetrics("web", "lb1")}
 	provider, err := p.openProvider()

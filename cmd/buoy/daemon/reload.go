@@ -164,7 +164,7 @@ func listLiveChanges(now, next *config.Config, member bool) (changed []string, e
 
 // checkToken returns an error if the token file is not usable. The provider rereads the file by itself when it changes.
 func checkToken(p config.Provider) error {
-	if p.Cloud == nil {
+	if p.Cloud == nil || p.Cloud.TokenFile == "" {
 		return nil
 	}
 	_, err := cloudhttp.LoadToken(p.Cloud.TokenFile)

@@ -127,7 +127,7 @@ func TestRefusedTokenIsReplaced(t *testing.T) {
 	defer metadata.Close()
 	s, _ := answering(t, Options{}, "dop_v1_good\n")
 	m := droplet()
-	m.config = &config.Config{Provider: config.Provider{Cloud: &config.Cloud{APIURL: api.URL, MetadataURL: metadata.URL, Instance: 101}}}
+	m.config = &config.Config{Provider: config.Provider{Cloud: &config.Cloud{APIURL: api.URL, MetadataURL: metadata.URL, Instance: "101"}}}
 	for old, want := range map[string]int{"dop_v1_revoked\n": 1, "dop_v1_good\n": 0} {
 		if err := os.WriteFile(s.pathBesideConfig("do-token"), []byte(old), 0o600); err != nil {
 			t.Fatal(err)

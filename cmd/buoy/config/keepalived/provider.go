@@ -160,7 +160,11 @@ func (c *conversion) writeMoverProvider(moving []program) {
 	c.writeKey(0, "provider:", "")
 	c.explainFlaw(2, m, false)
 	if cloud := clouds.Of(m.detectAPI()); cloud.APIURL != "" {
-		c.writeKey(2, cloud.Name+": {}", "instead of %s (%s). TODO: the API token, in /etc/buoy/%s", m.name, c.formatPosition(m.at), cloud.TokenFile)
+		todo := "give the instance a role; sudo buoy doctor prints its policy"
+		if cloud.HasToken() {
+			todo = "the API token, in /etc/buoy/" + cloud.TokenFile
+		}
+		c.writeKey(2, cloud.Name+": {}", "instead of %s (%s). TODO: %s", m.name, c.formatPosition(m.at), todo)
 		return
 	}
 	if m.detectAPI() == "" {

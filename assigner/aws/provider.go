@@ -1,0 +1,189 @@
+package aws
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/assigner/cloudhttp"
+	"github.com/buoy-lb/buoy/assigner/clouds"
+	"github.com/buoy-lb/buoy/internal/remedy"
+)
+
+// Provider moves Elastic IPs to instances. It is safe for concurrent use.
+type Provider struct {
+	*cloudhttp.Cloud
+	hasAPIURL   bool         // the operator has set the API's URL, so it does not depend on the region
+	floatingIPs []netip.Addr // all addresses that the cluster manages
+
+	clock       cloudClock
+	metadata    metadataClient
+	credentials credentialCache
+	allocations sync.Map // the allocation ID (string) of each Elastic IP (netip.Addr)
+
+	publicAddress atomic.Pointer[netip.Addr] // as the metadata last showed it; nil before the first answer
+	renewed       atomic.Bool                // see PollRenewal
+}
+
+var (
+	_ assigner.Provider        = (*Provider)(nil)
+	_ assigner.SelfTester      = (*Provider)(nil)
+	_ assigner.Preparer        = (*Provider)(nil)
+	_ assigner.Hinter          = (*Provider)(nil)
+	_ assigner.Translator      = (*Provider)(nil)
+	_ assigner.Locator         = (*Provider)(nil)
+	_ assigner.Describer       = (*Provider)(nil)
+	_ assigner.Lister          = (*Provider)(nil)
+	_ assigner.Regional        = (*Provider)(nil)
+	_ assigner.PolicyAdviser   = (*Provider)(nil)
+	_ assigner.PublicAddresser = (*Provider)(nil)
+)
+
+// New returns a Provider; see [cloudhttp.New]. It ignores the token of o.
+func New(o cloudhttp.Options) (*Provider, error) {
+	cloud, err := cloudhttp.New(o, clouds.Of("aws"))
+	if err != nil {
+		return nil, err
+	}
+	p := &Provider{Cloud: cloud, hasAPIURL: o.APIURL != "", floatingIPs: o.FloatingIPs}
+	p.metadata = metadataClient{service: cloud.Metadata, clock: &p.clock}
+	p.credentials = credentialCache{metadata: &p.metadata, clock: &p.clock}
+	cloud.Identify = p.readInstanceID
+	return p, nil
+}
+
+// Holder returns the instance that has ip. For an address on a network interface without an instance, such as that of a NAT
+// gateway, it returns the interface's ID, so that the address does not look free.
+func (p *Provider) Holder(ctx context.Context, ip netip.Addr) (assigner.Holding, error) {
+	address, err := p.readAddress(ctx, ip)
+	return assigner.Holding{Instance: address.holder()}, err
+}
+
+// Prepare fetches what a claim needs besides its one request, so that none of the ticket's time is spent on that.
+func (p *Provider) Prepare(ctx context.Context, ip netip.Addr, _ string, _ bool) error {
+	if _, known := p.allocations.Load(ip); !known {
+		_, err := p.readAddress(ctx, ip)
+		return err
+	}
+	_, err := p.findEndpoint(ctx)
+	if err == nil {
+		_, err = p.credentials.get(ctx, urgentMargin)
+	}
+	return err
+}
+
+// Claim associates ip with instance. There is no action to wait for.
+func (p *Provider) Claim(ctx context.Context, ip netip.Addr, instance string, check func() error) (action string, err error) {
+	if !p.Kind.IsInstanceID(instance) {
+		return "", assigner.Errorf(assigner.Own, "%q is not the ID of an instance", instance)
+	}
+	if err := p.Prepare(ctx, ip, instance, false); err != nil { // After the Claimer's own call, this sends nothing.
+		return "", err
+	}
+	// If this machine is the target or the former holder, its connections have just lost their public address.
+	defer p.Transport.CloseIdleConnections()
+	return p.WriteClaim(ctx, ip, instance, check, func(ctx context.Context) (string, error) {
+		var answer struct {
+			Association string `xml:"associationId"`
+			Accepted    bool   `xml:"return"`
+		}
+		err := p.sendForm(ctx, urgentMargin, p.newAssociation(ip, instance), &answer)
+		if err == nil && answer.Association == "" && !answer.Accepted {
+			err = cloudhttp.NewInvalidAnswerError("the answer to the association of %s confirms nothing", ip)
+		}
+		return "", p.forgetIfReleased(ip, err)
+	})
+}
+
+// newAssociation returns the request that moves ip to instance.
+func (p *Provider) newAssociation(ip netip.Addr, instance string) url.Values {
+	stored, _ := p.allocations.Load(ip)
+	allocation, _ := stored.(string)
+	// The reference calls AllowReassociation the default, but some accounts are refused without it.
+	return url.Values{"Action": {associateAddress}, "AllocationId": {allocation}, "InstanceId": {instance}, "AllowReassociation": {"true"}}
+}
+
+// forgetIfReleased returns err. If err says that ip does not exist, the next claim looks up its allocation ID again, because the
+// same address may have been allocated anew.
+func (p *Provider) forgetIfReleased(ip netip.Addr, err error) error {
+	if errors.Is(err, assigner.ErrNoAddress) {
+		p.allocations.Delete(ip)
+	}
+	return err
+}
+
+// Pending reports false: an association is complete when it is answered.
+func (*Provider) Pending(context.Context, netip.Addr, string) (bool, error) { return false, nil }
+
+// SelfTest checks that ip exists, that this instance can have it without losing another address, and by a dry run that its role
+// may move the address.
+func (p *Provider) SelfTest(ctx context.Context, ip netip.Addr) error {
+	self, err := p.Self(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := p.readAddress(ctx, ip); err != nil {
+		return err
+	}
+	if err := p.checkInstance(ctx, self, ip); err != nil {
+		return err
+	}
+	dryRun := p.newAssociation(ip, self)
+	dryRun.Set("DryRun", "true")
+	err = p.readForm(ctx, dryRun, &struct{}{})
+	switch refusal, _ := errors.AsType[*cloudhttp.APIError](err); {
+	case err == nil:
+		return cloudhttp.NewInvalidAnswerError("a dry run of %s was answered as if it had been carried out", associateAddress)
+	case refusal != nil && refusal.Code == "DryRunOperation":
+		return nil
+	}
+	return p.forgetIfReleased(ip, err)
+}
+
+// checkInstance returns an error if a claim of ip would fail on the instance self, or would displace another Elastic IP there.
+func (p *Provider) checkInstance(ctx context.Context, self string, ip netip.Addr) error {
+	// If the metadata service fails now, the cloud's refusal of a claim will say the same.
+	if n, err := p.countInterfaces(ctx); err == nil && n > 1 {
+		return &assigner.Error{Class: assigner.Own, Err: remedy.Add(
+			fmt.Errorf("instance %s has %d network interfaces, and buoy supports only one", self, n), "detach the others")}
+	}
+	own, err := p.listAddresses(ctx, "instance-id", self)
+	if err != nil {
+		return err
+	}
+	for _, other := range own {
+		if other.Instance == self && other.IP != ip && !slices.Contains(p.floatingIPs, other.IP) {
+			return &assigner.Error{Class: assigner.Own, Err: remedy.Add(
+				fmt.Errorf("instance %s has the Elastic IP %s, which a move of %s would displace", self, other.IP, ip),
+				"disassociate it, and reach this machine at its private address or through Session Manager")}
+		}
+	}
+	return nil
+}
+
+// Hint returns this machine's public address, if the metadata shows one. If that address has changed, Hint also closes all
+// connections to the API: they will never carry another answer, and a request that waits on one would wait until its timeout.
+func (p *Provider) Hint(ctx context.Context) ([]netip.Addr, error) {
+	public, err := p.PublicAddress(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if previous := p.publicAddress.Swap(&public); previous != nil && *previous != public {
+		p.Transport.CloseAllConnections()
+		p.renewed.Store(public.IsValid())
+	}
+	if !public.IsValid() || len(p.floatingIPs) > 0 && !slices.Contains(p.floatingIPs, public) {
+		return nil, nil
+	}
+	return []netip.Addr{public}, nil
+}
+
+// PollRenewal reports whether this machine has got a public address since the last call. A node that could not reach the API
+// then tests itself again at once.
+func (p *Provider) PollRenewal() bool { return p.renewed.Swap(false) }
