@@ -99,7 +99,7 @@ func TestMeaning(t *testing.T) {
 			"# TODO: 10.0.0.2 (keepalived.conf:3) is not the first address on its line, so keepalived ignores it: should it move, too?\nfloating_ips: [10.0.0.1, 10.0.0.2]\n",
 		},
 		{"outside of its instance", "track_script {\nchk\n}\n", "", "# track_script (keepalived.conf:1) is outside of its vrrp_instance, so keepalived ignores it. TODO: "},
-		{"another cloud for a private address", "", "virtual_ipaddress { 10.0.0.1 }\nnotify_master \"/usr/bin/gcloud compute\"", "# TODO: does /usr/bin/gcloud (keepalived.conf:3) move this one, or another?"},
+		{"another cloud for a private address", "", "virtual_ipaddress { 10.0.0.1 }\nnotify_master \"/usr/bin/aws ec2 assign-private-ip-addresses\"", "# TODO: does /usr/bin/aws (keepalived.conf:3) move this one, or another?"},
 		{"a private address among the arguments", "", "notify_master \"/sbin/ip address add 10.0.0.1/24 dev eth0\"", `claim: [/sbin/ip, address, add, "{ip}/24", dev, eth0]`},
 		{"a check that is not converted", "track_file f {\nfile /f\n}\n", "track_file {\nf weight 5\n}", "# track_file (keepalived.conf:5) has no counterpart"},
 		{"a password with a semicolon", "", "authentication {\nauth_pass k;w\n}", "# authentication (keepalived.conf:2): "},
