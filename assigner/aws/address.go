@@ -30,7 +30,7 @@ type elasticIP struct {
 func (a elasticIP) holder() string { return cmp.Or(a.Instance, a.Interface) }
 
 func (a elasticIP) isValid() bool {
-	return a.IP.IsValid() && resourceID.MatchString(a.Allocation) && (a.holder() == "" || resourceID.MatchString(a.holder()))
+	return a.IP.Is4() && resourceID.MatchString(a.Allocation) && (a.holder() == "" || resourceID.MatchString(a.holder()))
 }
 
 // listAddresses returns the Elastic IPs of the region for which the filter has this value; all of them if filter is "".

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -41,9 +42,9 @@ func (k roleKeys) forSigner() credentials.Credentials {
 	return credentials.Credentials{AccessKeyID: k.ID, SecretAccessKey: k.Secret, SessionToken: k.Token}
 }
 
-// redact returns text without the secret parts of k.
+// redact returns text without the secret parts of k, also where they are part of a URL.
 func (k roleKeys) redact(text string) string {
-	for _, secret := range []string{k.Secret, k.Token} {
+	for _, secret := range []string{k.Secret, k.Token, url.QueryEscape(k.Token)} {
 		if secret != "" {
 			text = strings.ReplaceAll(text, secret, "…")
 		}
@@ -87,13 +88,13 @@ func (c *credentialCache) get(ctx context.Context, margin time.Duration) (roleKe
 }
 
 // replace fetches credentials after the API has refused the keys refused, and reports whether there are others now.
-func (c *credentialCache) replace(ctx context.Context, refused roleKeys) bool {
+func (c *credentialCache) replace(ctx context.Context, refused roleKeys) (changed bool, err error) {
 	keys, err := c.fetchKeys(ctx)
 	if err != nil {
-		return false
+		return false, err
 	}
 	c.cached.Store(&cachedKeys{keys, time.Now()})
-	return keys.ID != refused.ID || keys.Secret != refused.Secret || keys.Token != refused.Token
+	return keys.ID != refused.ID || keys.Secret != refused.Secret || keys.Token != refused.Token, nil
 }
 
 // fetchKeys reads the present credentials from the metadata service.

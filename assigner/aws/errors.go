@@ -46,11 +46,12 @@ type refusalBody struct {
 // explainRefusal returns the error for an answer whose status is not 2xx. Its code decides the class, or else its status.
 func (p *Provider) explainRefusal(ctx context.Context, resp *http.Response, text []byte, sent sentRequest) error {
 	var body refusalBody
-	_ = xml.Unmarshal(text, &body) // A proxy's answer has no code.
+	_ = xml.Unmarshal([]byte(sent.keys.redact(string(text))), &body) // A proxy's answer has no code.
 	if body.Code == "" {
 		body.Code, body.Message = body.OtherCode, body.OtherMessage
 	}
-	out, e := cloudhttp.NewRefusalError(resp, "API of EC2", body.Code, sent.keys.redact(body.Message), body.Request)
+	resp.Header.Set("Location", sent.keys.redact(resp.Header.Get("Location"))) // The error of a redirect quotes it.
+	out, e := cloudhttp.NewRefusalError(resp, "API of EC2", body.Code, body.Message, body.Request)
 	own := func(reason error) { out.Class, e.Reason = assigner.Own, reason }
 	switch code := body.Code; {
 	case code == "RequestLimitExceeded", code == "Throttling", code == "Unavailable", code == "InternalError", resp.StatusCode >= 500:
@@ -84,10 +85,14 @@ func isAboutSignature(code string) bool {
 // explainSignature returns the class and the reason of a refused signature. If the refusal has corrected the clock, or the role
 // has new credentials, no other member would do better than the next attempt of this one.
 func (p *Provider) explainSignature(ctx context.Context, sent sentRequest) (assigner.Class, error) {
+	changed, err := p.credentials.replace(ctx, sent.keys) // Both the time and the credentials may be wrong.
 	if skew := p.clock.now().Sub(sent.signedAt); skew.Abs() > maxSkew {
 		return assigner.Shared, fmt.Errorf("the time of the signature was %v off, and %w", skew.Abs().Round(time.Minute), errSignAgain)
 	}
-	if p.credentials.replace(ctx, sent.keys) {
+	if err != nil {
+		return assigner.Own, fmt.Errorf("the role's credentials are refused, and there are no new ones: %w", err)
+	}
+	if changed {
 		return assigner.Shared, fmt.Errorf("the role's credentials were out of date, and %w", errSignAgain)
 	}
 	return assigner.Own, remedy.Add(errors.New("the credentials of the instance's role are refused"),

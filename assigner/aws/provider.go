@@ -78,7 +78,11 @@ func (p *Provider) Prepare(ctx context.Context, ip netip.Addr, _ string, _ bool)
 	return err
 }
 
-// Claim associates ip with instance. There is no action to wait for.
+// associationAction is the action of every claim. EC2 has none to wait for, but only after an action does the Claimer expect
+// reads that still name the former holder.
+const associationAction = "association"
+
+// Claim associates ip with instance.
 func (p *Provider) Claim(ctx context.Context, ip netip.Addr, instance string, check func() error) (action string, err error) {
 	if !p.Kind.IsInstanceID(instance) {
 		return "", assigner.Errorf(assigner.Own, "%q is not the ID of an instance", instance)
@@ -97,7 +101,7 @@ func (p *Provider) Claim(ctx context.Context, ip netip.Addr, instance string, ch
 		if err == nil && answer.Association == "" && !answer.Accepted {
 			err = cloudhttp.NewInvalidAnswerError("the answer to the association of %s confirms nothing", ip)
 		}
-		return "", p.forgetIfReleased(ip, err)
+		return associationAction, p.forgetIfReleased(ip, err)
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/smithy-go/aws-http-auth/sigv4"
 
 	"github.com/buoy-lb/buoy/assigner/cloudhttp"
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 const apiVersion = "2016-11-15"
@@ -93,7 +94,7 @@ func (p *Provider) sendForm(ctx context.Context, margin time.Duration, form url.
 		return p.explainRefusal(ctx, resp, text, sentRequest{form.Get("Action"), keys, signedAt})
 	}
 	if err := xml.Unmarshal(text, answer); err != nil {
-		return cloudhttp.NewInvalidAnswerError("the answer to %s cannot be read: %v", form.Get("Action"), err)
+		return cloudhttp.NewInvalidAnswerError("the answer to %s cannot be read: %s", form.Get("Action"), oneline.Of(keys.redact(err.Error())))
 	}
 	return nil
 }

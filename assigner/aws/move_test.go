@@ -1,0 +1,162 @@
+package aws
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/assigner/awstest"
+)
+
+func TestLaggingReadsCauseNoSecondWrite(t *testing.T) {
+	inRegion(t, func(t *testing.T, r *region, p *Provider) {
+		r.SetReadLag(20 * time.Second)
+		r.mustFailOver(p, lb2)
+		r.mustFailOver(p, lb1)
+	})
+}
+
+// takeHints asks for a hint every second until the test ends, as the daemon does.
+func takeHints(t *testing.T, p *Provider) {
+	t.Helper()
+	if _, err := p.Hint(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan struct{})
+	t.Cleanup(func() { <-done })
+	go func() {
+		defer close(done)
+		for {
+			select {
+			case <-t.Context().Done():
+				return
+			case <-time.After(time.Second):
+				_, _ = p.Hint(context.WithoutCancel(t.Context()))
+			}
+		}
+	}()
+}
+
+// TestClaimCutsOffItsOwnAnswer moves the address to the machine that asks, which has no VPC endpoint. The time is fake, so it
+// shows whether the provider has waited for a timeout.
+func TestClaimCutsOffItsOwnAnswer(t *testing.T) {
+	inRegion(t, func(t *testing.T, r *region, p *Provider) {
+		r.SetVPCEndpoint(false)
+		r.Steal(ip, lb2)
+		mustRead(t, p)
+		takeHints(t, p)
+		began := time.Now()
+		r.mustFailOver(p, lb1)
+		if took := time.Since(began); took > 1500*time.Millisecond {
+			t.Errorf("the move took %v, although the metadata showed it after a second", took)
+		}
+	})
+	inRegion(t, func(_ *testing.T, r *region, p *Provider) { // without hints
+		r.SetVPCEndpoint(false)
+		r.mustFailOver(p, lb1)
+	})
+}
+
+// TestLostAnswerAndLaggingReadsAreNoOwnFault has both at once. No read can confirm the first claim, so it is repeated, which
+// changes nothing. An own fault would send the address on to another balancer.
+func TestLostAnswerAndLaggingReadsAreNoOwnFault(t *testing.T) {
+	inRegion(t, func(t *testing.T, r *region, p *Provider) {
+		r.SetVPCEndpoint(false)
+		r.Steal(ip, lb2)
+		time.Sleep(time.Minute)
+		r.SetReadLag(10 * time.Second)
+		takeHints(t, p)
+		claimer, request := assigner.New(p, nil), assigner.Request{IP: ip, Fence: allowAlways, RecordedHolder: lb2, Epoch: 7}
+		out, err := claimer.Ensure(t.Context(), request)
+		if assigner.ClassOf(err) != assigner.Shared {
+			t.Errorf("the first attempt: %v; want a shared fault", err)
+		}
+		request.Before = out.After
+		if out, err = claimer.Ensure(t.Context(), request); err != nil || out.Confirmed.IsZero() || r.Holder(ip) != lb1 {
+			t.Errorf("the second attempt: %+v, %v; holder %q", out, err, r.Holder(ip))
+		}
+	})
+}
+
+func TestFormerHolderReadsAgainOnceItHasAnAddress(t *testing.T) {
+	inRegion(t, func(t *testing.T, r *region, p *Provider) {
+		r.SetVPCEndpoint(false)
+		r.SetAddressDelay(time.Minute)
+		r.Steal(ip, lb1)
+		takeHints(t, p)
+		mustRead(t, p)
+
+		r.Steal(ip, lb2)
+		if _, err := p.Holder(t.Context(), ip); err == nil || p.PollRenewal() {
+			t.Errorf("without a public address: %v", err)
+		}
+		time.Sleep(time.Minute)
+		if !p.PollRenewal() || p.PollRenewal() {
+			t.Error("the new public address is not reported once")
+		}
+		if holder := mustRead(t, p); holder != lb2 {
+			t.Errorf("the holder is %q", holder)
+		}
+	})
+}
+
+func TestKeptConnectionIsDroppedWhenAnotherNodeMovesTheAddressHere(t *testing.T) {
+	inRegion(t, func(t *testing.T, r *region, p *Provider) {
+		r.SetVPCEndpoint(false)
+		takeHints(t, p)
+		mustRead(t, p)
+		r.Steal(ip, lb1)
+		time.Sleep(1500 * time.Millisecond)
+		if holder := mustRead(t, p); holder != lb1 {
+			t.Errorf("the holder is %q", holder)
+		}
+	})
+}
+
+func TestHintAndPublicAddressFollowAMove(t *testing.T) {
+	inRegion(t, func(t *testing.T, r *region, p *Provider) {
+		r.SetAddressDelay(time.Minute)
+		want := func(when string, hint ...netip.Addr) {
+			t.Helper()
+			got, err := p.Hint(t.Context())
+			public, publicErr := p.PublicAddress(t.Context())
+			if err := errors.Join(err, publicErr); err != nil || !slices.Equal(got, hint) || public != r.PublicAddress(lb1) {
+				t.Errorf("%s: hint %v, public address %v, %v; want %v and %v", when, got, public, err, hint, r.PublicAddress(lb1))
+			}
+		}
+		want("with its own address")
+		r.Steal(ip, lb1)
+		want("as the holder", ip)
+		r.Steal(ip, lb2)
+		want("without an address")
+		time.Sleep(time.Minute)
+		r.ExpireMetadataTokens()
+		want("with a new address")
+
+		r.Inject(awstest.Fault{Action: awstest.MetadataService, Effect: awstest.Refuse})
+		if hint, err := p.Hint(t.Context()); err == nil {
+			t.Errorf("a metadata service that fails gives the hint %v", hint)
+		}
+	})
+}
+
+func TestAddressThatIsAllocatedAgainIsFound(t *testing.T) {
+	inRegion(t, func(t *testing.T, r *region, p *Provider) {
+		r.mustFailOver(p, lb2)
+		r.ReleaseAddress(ip)
+		if _, err := p.Claim(t.Context(), ip, lb1, allow); assigner.ClassOf(err) != assigner.Own || !errors.Is(err, assigner.ErrNoAddress) {
+			t.Errorf("Claim = %v", err)
+		}
+		r.AddAddress(ip, lb2)
+		r.mustFailOver(p, lb1)
+
+		r.ReleaseAddress(ip)
+		if _, err := p.Holder(t.Context(), ip); assigner.ClassOf(err) != assigner.Own || !errors.Is(err, assigner.ErrNoAddress) {
+			t.Errorf("Holder = %v", err)
+		}
+	})
+}
