@@ -1,0 +1,94 @@
+//go:build full
+
+package aws
+
+import (
+	"context"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/internal/network"
+)
+
+// patience only ends a test that hangs.
+const patience = 90 * time.Second
+
+// vpc holds the instances' private addresses. It lies in the default VPC of EC2 and of moto.
+const vpc = "172.31.0.0/24"
+
+// requireNamespace ends the test unless `make aws` runs it, and then makes the private addresses local. A machine's real
+// network is refused, because there a daemon that ignored its URLs would reach a real metadata service or API.
+func requireNamespace(t *testing.T) {
+	t.Helper()
+	if os.Getenv("BUOY_MOTO") == "" {
+		t.Skip("run it with: make aws")
+	}
+	interfaces, err := net.Interfaces()
+	must(t, err)
+	for _, i := range interfaces {
+		// Some kernels put tunnel devices into each new namespace, which are down.
+		if i.Flags&net.FlagUp != 0 && i.Flags&net.FlagLoopback == 0 {
+			t.Fatalf("this network has the interface %s; run the test with: make aws", i.Name)
+		}
+	}
+	for _, command := range []string{"link set lo up", "address replace " + vpc + " dev lo"} {
+		if out, err := exec.CommandContext(t.Context(), "ip", strings.Fields(command)...).CombinedOutput(); err != nil {
+			t.Fatalf("ip %s: %v: %s", command, err, out)
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// await waits until check returns nil.
+func await(t *testing.T, what string, check func(context.Context) error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	must(t, sandbox.Poll(ctx, what, check))
+}
+
+// newCommand returns a command without the user's variables, which may name a proxy, credentials or a real daemon.
+func newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	return cmd
+}
+
+// startServer starts cmd, and waits until it listens at address. It runs until the test ends; a test that has failed shows
+// the end of its output.
+func startServer(t *testing.T, name, address string, cmd *exec.Cmd) *sandbox.Process {
+	t.Helper()
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	must(t, err)
+	defer log.Close()
+	cmd.Stdout, cmd.Stderr = log, log
+	process, err := sandbox.StartProcess(cmd, nil)
+	must(t, err)
+	t.Cleanup(func() {
+		process.Kill()
+		if t.Failed() {
+			text, _ := os.ReadFile(log.Name())
+			lines := strings.SplitAfter(string(text), "\n")
+			t.Logf("%s:\n%s", name, strings.Join(lines[max(0, len(lines)-20):], ""))
+		}
+	})
+	await(t, name+" to listen", func(ctx context.Context) error {
+		if !process.Running() {
+			t.Fatalf("%s has ended", name)
+		}
+		return network.Connect(ctx, address)
+	})
+	return process
+}
