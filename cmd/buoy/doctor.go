@@ -15,7 +15,7 @@ func newDoctorCommand(g *globals) *cobra.Command {
 		Use:   "doctor",
 		Short: "Find problems with this node before they matter",
 		Long: `Look for problems with this node, before its daemon starts or while it runs: the files that the
-configuration names, the token and its permissions, how the address arrives, HAProxy, ports,
+configuration names, the rights of the token or the role, how the address arrives, HAProxy, ports,
 hooks, the clock, the other members, and settings that differ between them. It changes nothing.
 
 Run it as root: it lets HAProxy test its files, and then checks as the user that the daemon

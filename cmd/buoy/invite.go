@@ -22,7 +22,7 @@ func newInviteCommand(g *globals) *cobra.Command {
 		Short: "Print a code that lets a new machine join the cluster",
 		Long: `Print a code for one new machine. "buoy setup" asks for it there. With the code, the machine gets
 the cluster's secret, the shared part of buoy.yaml, the files of alert URLs and the API token. A
-witness gets no token.
+witness gets no token. On AWS there is none: each balancer needs an instance role instead.
 
 The code is valid for an hour. Only this node's daemon knows it: a restart makes it invalid.
 

@@ -21,6 +21,9 @@ func newSetupCommand(g *globals) *cobra.Command {
 is configured, asks for the rest, shows what it would add to haproxy.cfg, and starts after one
 question. At the end it prints a code, with which the next machine joins.
 
+On AWS it needs no token. It tests the instance's role with a dry run, and prints the IAM policy
+if rights are missing.
+
 It creates no second cluster: if the machine that has the address is in one, setup stops and
 prints the command to join it. --take-over creates the cluster anyway, and takes the address.
 

@@ -22,6 +22,8 @@ type Invitation struct {
 	Address string    `json:"address"` // the host:port at which the new machine reaches this member
 	Secret  bool      `json:"secret"`  // the new machine gets the cluster's secret; false if the members have certificates
 	Token   bool      `json:"token"`   // the new machine gets the API token, unless it is a witness
+	// UsesRole means that the cloud has no tokens, and that a new balancer needs a role there.
+	UsesRole bool `json:"uses_role,omitempty"`
 }
 
 // inviteRequest is the body of POST /invite.

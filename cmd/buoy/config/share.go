@@ -32,7 +32,7 @@ var (
 )
 
 // Share returns the part of the configuration that a new machine with the given role gets. token says whether to include
-// the API token, which a witness never gets.
+// the API token, if the cloud has one. A witness never gets it.
 func (c *Config) Share(role string, token bool) Shared {
 	var s Shared
 	top := buildTree(new(document).parseYAML([]byte(c.Source))).(mapping).withoutKeys(ownKeys...)
@@ -90,7 +90,7 @@ func (s *Shared) addFilesOfChecks(checks []Check) {
 func (c *Config) shareProvider(s *Shared, keys mapping, token bool) mapping {
 	cloud := clouds.Of(c.Provider.Kind)
 	switch p := c.Provider; {
-	case p.Cloud != nil && token:
+	case cloud.HasToken() && token:
 		s.Files = append(s.Files, SharedFile{p.Cloud.TokenFile, toStandardPath(cloud.TokenFile)})
 	case p.Command != nil:
 		s.addNeededFile(p.Command.Claim...)

@@ -44,7 +44,7 @@ const (
 )
 
 // Finding is a result of an examination. Remedy says what to do, and is empty if the state is OK or Skipped. After its
-// first line, Remedy may have lines to add to haproxy.cfg.
+// first line, Remedy may have lines to add to haproxy.cfg, or the policy for a role.
 type Finding struct {
 	Check  string `json:"check"`
 	State  State  `json:"state"`
@@ -117,6 +117,8 @@ type doctor struct {
 	status func() (view.Status, error)
 	// provider returns the configured provider, or nil on a witness. The doctor only reads through it.
 	provider func() (assigner.Provider, error)
+	// apiURL returns the URL of the cloud's API.
+	apiURL func() (string, error)
 	// healthResults runs each configured health check, and returns the results.
 	healthResults func() checkResults
 	// installation returns the current state of this machine.
@@ -133,6 +135,11 @@ func newDoctor(n Node) *doctor {
 	ctx := context.Background()
 	d.status = sync.OnceValues(func() (view.Status, error) { return api.NewLocal(cfg.Socket).Status(ctx) })
 	d.provider = sync.OnceValues(func() (assigner.Provider, error) { return wiring.Provider(cfg, n.Version, hclog.NewNullLogger()) })
+	d.apiURL = sync.OnceValues(func() (string, error) {
+		ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
+		defer cancel()
+		return wiring.FindAPIURL(ctx, cfg.Provider)
+	})
 	d.healthResults = sync.OnceValue(d.runChecks)
 	d.installation = sync.OnceValue(d.findInstallation)
 	d.clockOffset = sync.OnceValues(func() (time.Duration, error) {
@@ -158,6 +165,7 @@ func (d *doctor) listExaminations() []examination {
 		{"hooks", d.examineHooks},
 		{"ports", d.examinePorts},
 		{"cloud", d.examineProvider},
+		{apiCheck, d.examineAPIRoute},
 		{"clock", d.examineClock},
 		{"checks", func(context.Context) []Finding { return d.examineHealthChecks() }},
 		{"haproxy.cfg", d.examineHAProxyConfig},

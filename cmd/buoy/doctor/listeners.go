@@ -83,6 +83,9 @@ func (d *doctor) examineLocalAddr(ctx context.Context, ip netip.Addr) []Finding 
 	case local == ip, anchor:
 		return d.examineFrontends(ctx, ip, local)
 	}
+	if _, replaces := provider.(assigner.PublicAddresser); replaces { // No machine of such a cloud has an anchor address.
+		return d.examineFrontends(ctx, ip, local)
+	}
 	custom := newOK(check, "packets to %s arrive at the public address %s: this %s has no anchor address, as with a custom image",
 		ip, local, clouds.Of(d.Config.Provider.Kind).Noun)
 	return append([]Finding{custom}, d.examineFrontends(ctx, ip, local)...)

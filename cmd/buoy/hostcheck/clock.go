@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
@@ -33,7 +34,11 @@ func MeasureClockOffset(ctx context.Context, p config.Provider) (ahead time.Dura
 	if p.Cloud == nil {
 		return 0, ErrNoClock
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodHead, p.Cloud.APIURL, nil)
+	apiURL, err := wiring.FindAPIURL(ctx, p)
+	if err != nil {
+		return 0, err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, apiURL, nil)
 	if err != nil {
 		return 0, err
 	}

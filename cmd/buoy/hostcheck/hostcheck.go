@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -60,7 +61,11 @@ func checkDisk(_ context.Context, c *config.Config) error {
 }
 
 func checkAPIResolves(ctx context.Context, c *config.Config) error {
-	return checkDNS(ctx, c.Provider.Cloud.APIURL)
+	apiURL, err := wiring.FindAPIURL(ctx, c.Provider)
+	if err != nil {
+		return nil //nolint:nilerr // If the metadata service fails, the daemon's own requests report that.
+	}
+	return checkDNS(ctx, apiURL)
 }
 
 func checkClock(ctx context.Context, c *config.Config) error {

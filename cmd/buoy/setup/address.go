@@ -57,6 +57,14 @@ func describeHolder(a assigner.Address, m *facts) string {
 	return "at " + m.cloud.Noun + " " + a.Holder
 }
 
+// describeInstance returns the machine with this ID in words, with its name if it has one.
+func describeInstance(m *facts, id string, machine assigner.Instance) string {
+	if machine.Name == id {
+		return m.cloud.Noun + " " + id
+	}
+	return fmt.Sprintf("%s %s (%s)", m.cloud.Noun, id, machine.Name)
+}
+
 // findNamedAddresses returns the addresses that --ip names, or an error if any of them is not usable.
 func findNamedAddresses(usable []assigner.Address, ips []netip.Addr, m *facts) (all []assigner.Address, err error) {
 	for _, ip := range ips {
@@ -72,6 +80,9 @@ func findNamedAddresses(usable []assigner.Address, ips []netip.Addr, m *facts) (
 // explainNoAddress returns the error for an account that has no usable floating IP, and names the IPs in other regions.
 func explainNoAddress(m *facts, all []assigner.Address) error {
 	err := fmt.Errorf("this account has no floating IP in %s", m.place.Region)
+	if slices.ContainsFunc(all, func(a assigner.Address) bool { return a.Here }) {
+		err = fmt.Errorf("%w that buoy can move", err)
+	}
 	var elsewhere []string
 	for _, a := range all {
 		if !a.Here {
@@ -101,8 +112,7 @@ func (s *Setup) confirmTakingAddress(ctx context.Context, m *facts, a *account, 
 			return err
 		}
 	}
-	s.printText("%s is at %s %s (%s). buoy will move it here,\nwhich cuts the connections of its clients.",
-		x.IP, m.cloud.Noun, x.Holder, holder.Name)
+	s.printText("%s is at %s. buoy will move it here,\nwhich cuts the connections of its clients.", x.IP, describeInstance(m, x.Holder, holder))
 	return s.confirmOrStop(ctx, "Continue?", false)
 }
 

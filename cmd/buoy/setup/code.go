@@ -11,7 +11,8 @@ import (
 )
 
 // readCodeOrToken gets the invitation code, which decides whether this machine joins a cluster. The same prompt accepts an
-// API token, which the first machine needs instead. Without a cloud, planLayer2 prompts for the code or an address.
+// API token, which the first machine needs instead if its cloud has tokens. Without a cloud, planLayer2 prompts for the code
+// or an address.
 func (s *Setup) readCodeOrToken(ctx context.Context, m *facts) (err error) {
 	if s.CodeFile != "" {
 		s.code, err = s.readSecret(s.CodeFile)
@@ -23,7 +24,7 @@ func (s *Setup) readCodeOrToken(ctx context.Context, m *facts) (err error) {
 	if m.haproxy != nil && m.cloud.Name == "" && !s.keepalivedRuns(ctx) {
 		return nil
 	}
-	if m.haproxy == nil || m.cloud.Name == "" || fileExists(s.pathBesideConfig(m.cloud.TokenFile)) {
+	if m.haproxy == nil || !m.cloud.HasToken() || fileExists(s.pathBesideConfig(m.cloud.TokenFile)) {
 		prompt := "Code from another balancer (Enter: this is the first): "
 		if m.haproxy == nil {
 			prompt = "Code from a balancer: "

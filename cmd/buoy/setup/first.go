@@ -44,7 +44,7 @@ func (s *Setup) planFirst(ctx context.Context, m *facts) (*plan, error) {
 		ips = append(ips, x.IP)
 	}
 	p := &plan{}
-	s.planSecretFile(p, m.cloud.TokenFile, a.token)
+	s.planTokenFile(p, m, a)
 	return p, p.composeFiles(ctx, s, m, formatSharedConfig(ips, m.cloud.Name+": {}"))
 }
 

@@ -64,7 +64,7 @@ func (s *Setup) planJoin(ctx context.Context, m *facts) (*plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.planSecretFile(p, m.cloud.TokenFile, a.token)
+		s.planTokenFile(p, m, a)
 	}
 	shared := answer.Config
 	if m.haproxy != nil && s.keepalivedRuns(ctx) {

@@ -38,6 +38,10 @@ type fakeMachine struct {
 	faults  []fault
 	bridged bool // the cluster that it joins uses the bridge
 
+	shared string         // the configuration that it gets with a code
+	kind   clouds.Cloud   // the zero Cloud unless the test puts it into a known cloud
+	place  assigner.Place // in that cloud
+
 	haproxy *os.Process // nil: it is stopped
 	port    uint16      // of its site
 }
@@ -55,7 +59,7 @@ func newFakeMachine(t *testing.T) *fakeMachine {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return &fakeMachine{t: t, dir: dir, errors: map[string]error{}}
+	return &fakeMachine{t: t, dir: dir, shared: sharedConfig, errors: map[string]error{}}
 }
 
 // newFakeMember returns a machine that is one of three members, and whose files fit each other.
@@ -246,7 +250,7 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 			return err == nil && conn.Close() == nil
 		},
 		findCloud: func(context.Context) (clouds.Cloud, assigner.Place, bool) {
-			return clouds.Cloud{}, assigner.Place{}, f.inCloud
+			return f.kind, f.place, f.inCloud
 		},
 		findInterface: func(own netip.Addr) (string, netip.Prefix, error) { return "eth0", netip.PrefixFrom(own, 24), nil },
 		findHolder: func(context.Context, string, netip.Addr) (string, assigner.Instance, error) {

@@ -19,7 +19,7 @@ const moveTimeout = time.Minute
 // prompts for another token if the cloud refuses the write.
 func (s *Setup) awaitAddresses(ctx context.Context, m *facts) error {
 	what := "waiting for the cloud to move the address"
-	if m.cloud.TokenFile == "" {
+	if m.cloud.APIURL == "" {
 		what = "waiting until a member has the address"
 	}
 	for {
@@ -68,7 +68,7 @@ func (s *Setup) replaceToken(ctx context.Context, m *facts, refusal string) erro
 		path = m.config.Provider.Cloud.TokenFile
 	}
 	cannot := fmt.Errorf("this machine cannot move the address: %s", refusal)
-	if m.cloud.TokenFile == "" {
+	if !m.cloud.HasToken() {
 		return remedy.Add(cannot, `see what is missing with "sudo buoy doctor"`)
 	}
 	if s.Yes || s.Print || !s.Terminal.IsTerminal() {

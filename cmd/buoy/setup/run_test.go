@@ -47,7 +47,7 @@ func inviteTo(f *fakeMachine, members ...peernet.InviteMember) (code, address st
 	member, secret := newMember(f.t)
 	code, _, err := member.Invite(func(context.Context, peernet.InviteRequest) (peernet.InviteAnswer, error) {
 		return peernet.InviteAnswer{
-			From: "lb2", Cluster: "web", Config: sharedConfig + "secret_file: " + f.path("secret") + "\n", Members: members,
+			From: "lb2", Cluster: "web", Config: f.shared + "secret_file: " + f.path("secret") + "\n", Members: members,
 			Files: []peernet.InviteFile{{Path: f.path("secret"), Text: secret + "\n"}},
 		}, nil
 	})

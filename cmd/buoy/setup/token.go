@@ -15,9 +15,9 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-// account is the cloud's account that a token opens.
+// account is the cloud's account that a token or this machine's role opens.
 type account struct {
-	token     string
+	token     string // "" in a cloud without tokens
 	provider  assigner.Provider
 	addresses []assigner.Address
 }
@@ -34,7 +34,11 @@ func (a *account) findInstance(ctx context.Context, id string) assigner.Instance
 }
 
 // openAccount returns the account of the API token from --token-file, from the installed token file, or else from a prompt.
+// In a cloud without tokens, it returns the account of this machine's role.
 func (s *Setup) openAccount(ctx context.Context, m *facts) (*account, error) {
+	if m.cloud.UsesRole() {
+		return s.openRoleAccount(ctx, m)
+	}
 	path := s.TokenFile
 	if here := s.pathBesideConfig(m.cloud.TokenFile); path == "" && fileExists(here) {
 		path = here
@@ -97,25 +101,43 @@ func (s *Setup) tryToken(ctx context.Context, m *facts, token string) (*account,
 	if err := textfile.CheckToken(token); err != nil {
 		return nil, tokenError(fmt.Sprintf("this token %v", err))
 	}
-	defer s.printIfSlow("waiting for the API of %s", m.cloud.Title)()
+	a, err := s.newAccount(m, token)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.listAddresses(ctx, m, a); err != nil {
+		return nil, explainAPIError(m, err)
+	}
+	return a, nil
+}
+
+// newAccount returns an account without its addresses. It sends no request.
+func (s *Setup) newAccount(m *facts, token string) (*account, error) {
 	o := cloudhttp.Options{Token: token, Node: m.name, Version: s.Version}
 	if m.config != nil && m.config.Provider.Cloud != nil {
 		c := m.config.Provider.Cloud
 		o.Instance, o.APIURL, o.MetadataURL = c.Instance, c.APIURL, c.MetadataURL
 	}
 	p, err := wiring.Clouds[m.cloud.Name](o)
-	if err != nil {
-		return nil, err
-	}
-	lister, ok := p.(assigner.Lister)
+	return &account{token: token, provider: p}, err
+}
+
+// listAddresses fills a.addresses from the cloud.
+func (s *Setup) listAddresses(ctx context.Context, m *facts, a *account) (err error) {
+	lister, ok := a.provider.(assigner.Lister)
 	if !ok {
-		return nil, fmt.Errorf("%s cannot list its addresses", m.cloud.Title)
+		return assigner.Errorf(assigner.Own, "%s cannot list its addresses", m.cloud.Title)
 	}
-	all, err := lister.Addresses(ctx)
-	if err != nil {
-		return nil, explainAPIError(m, err)
+	defer s.printIfSlow("waiting for the API of %s", m.cloud.Title)()
+	a.addresses, err = lister.Addresses(ctx)
+	return err
+}
+
+// planTokenFile adds the file with the account's token to the plan, if the cloud has tokens.
+func (s *Setup) planTokenFile(p *plan, m *facts, a *account) {
+	if m.cloud.HasToken() {
+		s.planSecretFile(p, m.cloud.TokenFile, a.token)
 	}
-	return &account{token: token, provider: p, addresses: all}, nil
 }
 
 // explainAPIError turns a refusal of the cloud's API into words about the token. It returns a tokenError if another token

@@ -1,0 +1,90 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/assigner/cloudhttp"
+	"github.com/buoy-lb/buoy/assigner/clouds"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
+)
+
+const (
+	roleCheck = "role"
+	apiCheck  = "api"
+)
+
+// examineRole examines whether this machine's role may read the holder of each address, and by the provider's dry run whether
+// it may move the address. It stops after missing rights, because one policy covers all addresses.
+func (d *doctor) examineRole(ctx context.Context, provider assigner.Provider, self string) (found []Finding) {
+	tester, canTest := provider.(assigner.SelfTester)
+	for _, ip := range d.Config.FloatingIPs {
+		h, err := provider.Holder(ctx, ip)
+		if err == nil && canTest {
+			err = tester.SelfTest(ctx, ip)
+		}
+		switch {
+		case errors.Is(err, assigner.ErrNoRights):
+			return append(found, d.explainMissingRights(ctx, provider, err))
+		case err != nil:
+			found = append(found, d.explainRoleError(err))
+		case canTest:
+			found = append(found, newOK(roleCheck, "sees %s, held by %s, and may move it, as a dry run shows", ip, d.describeHolder(h.Instance, self)))
+		default:
+			found = append(found, newOK(roleCheck, "sees %s, held by %s", ip, d.describeHolder(h.Instance, self)))
+		}
+	}
+	return found
+}
+
+// explainMissingRights returns err as a problem whose remedy has the policy. The remedy of err only refers to the doctor.
+func (d *doctor) explainMissingRights(ctx context.Context, provider assigner.Provider, err error) Finding {
+	f := newProblemFromError(roleCheck, err, "")
+	if adviser, ok := provider.(assigner.PolicyAdviser); ok {
+		cloud := clouds.Of(d.Config.Provider.Kind)
+		policy := "\n" + adviser.Policy(ctx, d.Config.FloatingIPs)
+		f.Remedy = "give this " + cloud.Noun + " the policy below: " + cloud.Advice.AttachPolicy + strings.ReplaceAll(policy, "\n", "\n  ")
+	}
+	return f
+}
+
+// explainRoleError returns any other error of the provider as a problem with a remedy.
+func (d *doctor) explainRoleError(err error) Finding {
+	switch {
+	case errors.Is(err, assigner.ErrNoAddress):
+		return newProblemFromError("address", err, "compare floating_ips with the addresses that the cloud shows in this region")
+	case errors.Is(err, assigner.ErrNoConnection):
+		return newProblemFromError(apiCheck, err, clouds.Of(d.Config.Provider.Kind).Advice.ReachAPI+"; "+d.describeAPITest())
+	case assigner.ClassOf(err) != assigner.Own:
+		return newProblemFromError(apiCheck, err, d.describeAPITest())
+	case isError[*cloudhttp.APIError](err):
+		return newProblemFromError(roleCheck, err, "compare this machine and its role with what the cloud shows")
+	}
+	return newProblemFromError(roleCheck, err, d.describeMetadataTest()) // The role's credentials come from there.
+}
+
+// examineAPIRoute recommends a private way to the API, in a cloud where a move cuts the connections from a public address.
+// buoy works without one, so the finding is no warning.
+func (d *doctor) examineAPIRoute(ctx context.Context) []Finding {
+	endpoint := clouds.Of(d.Config.Provider.Kind).Advice.PrivateAPI
+	if endpoint == "" {
+		return nil
+	}
+	apiURL, err := d.apiURL()
+	if err != nil {
+		return nil // examineProvider reports that the metadata service fails.
+	}
+	isPublic := func(at netip.AddrPort) bool { return !config.IsPrivate(at.Addr()) && !at.Addr().IsLoopback() }
+	switch all := wiring.ResolveAPI(ctx, apiURL); {
+	case len(all) == 0:
+		return nil // A proxy is set, or examineProvider reports that DNS fails.
+	case slices.ContainsFunc(all, isPublic):
+		return []Finding{newOK(apiCheck, "%s has a public address, so a move can cut the connections to it; %s avoids that, and is recommended", apiURL, endpoint)}
+	}
+	return []Finding{newOK(apiCheck, "%s has a private address, so a move does not cut the connections to it", apiURL)}
+}
