@@ -150,7 +150,7 @@ func (n publicNetwork) Connect(ctx context.Context, from netip.Addr, _ netip.Add
 }
 
 // Clients returns an old connection that lives on and, if clients reach the node, a new one.
-func (n publicNetwork) Clients(netip.Addr, []uint16, int) (map[uint64]bool, error) {
+func (n publicNetwork) Clients(netip.Addr, []uint16, int, func(netip.Addr) bool) (map[uint64]bool, error) {
 	reached, connections := n.serves() && n.w.cloud.holder() == n.name, map[uint64]bool{0: true}
 	n.change(func() {
 		if reached && !n.noClients {

@@ -13,6 +13,9 @@ type Outside struct {
 	// Public are the machine's own addresses on the clients' side, one for each family. Ports are the ports that clients use.
 	Public []netip.Addr `json:"public,omitempty"`
 	Ports  []uint16     `json:"ports,omitempty"`
+	// PublicReplaced says that a floating IP replaces the machine's own public address, as at AWS. Public then has the floating
+	// IP at a holder, and is empty for a while after a move.
+	PublicReplaced bool `json:"public_replaced,omitempty"`
 	// Closed lists the ports of Public and of the floating IPs at which no program listens. At these ports, a refused
 	// connection counts as an answer.
 	Closed []netip.AddrPort `json:"closed,omitempty"`

@@ -112,6 +112,12 @@ func (j reachEvaluator) addPortResults(s *Standing, c Candidate, port uint16) {
 		return
 	}
 	at := netip.AddrPortFrom(c.outsideReport().PublicAddress(j.address.IP), port)
+	if c.outsideReport().PublicReplaced && (!at.IsValid() || j.address.Ordered == c.Member.ID) {
+		// A move has taken the public address of c, or is about to. That c is not probed must not undo that move, nor must c
+		// take the address back into its fault.
+		s.MayNotPreempt = s.MayNotPreempt || !at.IsValid() && j.wasCutOffAt(c)
+		return
+	}
 	if !at.IsValid() {
 		return
 	}
@@ -131,9 +137,14 @@ func (j reachEvaluator) addPortResults(s *Standing, c Candidate, port uint16) {
 			s.Unreachable = cmp.Or(s.Unreachable, "no member gets an answer from "+at.String())
 		}
 	}
-	if t.reported && j.lastMove.Code == ReasonCutOff && j.lastMove.From == c.displayName() {
+	if t.reported && j.wasCutOffAt(c) {
 		s.MayNotPreempt = true
 	}
+}
+
+// wasCutOffAt reports whether the last move took the address from c because clients did not reach c.
+func (j reachEvaluator) wasCutOffAt(c Candidate) bool {
+	return j.lastMove.Code == ReasonCutOff && j.lastMove.From == c.displayName()
 }
 
 // lastingKernelFault returns what the kernel of c has lacked for some time, or "" if it lacks nothing. It also returns "" if

@@ -86,7 +86,7 @@ func (w *Watcher) detectNewClients(watch *clientWatch, ip netip.Addr) {
 	if !located {
 		return
 	}
-	connections, err := w.network.Clients(localAddr, watch.ports, w.state.Reports[w.cluster.Self].Process)
+	connections, err := w.network.Clients(localAddr, watch.ports, w.state.Reports[w.cluster.Self].Process, w.crossesInternet)
 	watch.hidden = err != nil
 	if watch.hidden {
 		return

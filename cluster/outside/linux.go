@@ -63,7 +63,7 @@ func (l *Linux) Connect(ctx context.Context, from netip.Addr, to netip.AddrPort)
 }
 
 // Clients lists the connections on this machine and, if the balancer runs in a container, in that container.
-func (l *Linux) Clients(localAddr netip.Addr, ports []uint16, process int) (map[uint64]bool, error) {
+func (l *Linux) Clients(localAddr netip.Addr, ports []uint16, process int, isClient func(netip.Addr) bool) (map[uint64]bool, error) {
 	own, err := network.Addresses()
 	if err != nil {
 		return nil, err
@@ -73,7 +73,8 @@ func (l *Linux) Clients(localAddr netip.Addr, ports []uint16, process int) (map[
 	}
 	found := map[uint64]bool{}
 	add := func(c network.Connection) {
-		if !isOwn(c.Remote.Addr()) && c.Remote.Addr() != c.Local.Addr() { // not a health check
+		isHealthCheck := isOwn(c.Remote.Addr()) || c.Remote.Addr() == c.Local.Addr()
+		if !isHealthCheck && isClient(c.Remote.Addr()) {
 			found[maphash.Comparable(l.seed, c)] = true
 		}
 	}

@@ -26,10 +26,10 @@ type Location struct {
 	API []netip.AddrPort
 }
 
-// apiAddressesFor returns the addresses of the API in the family of ip.
-func (l *Location) apiAddressesFor(ip netip.Addr) (api []netip.AddrPort) {
-	for _, at := range l.API {
-		if at.Addr().Is4() == ip.Is4() {
+// apiAddressesFor returns the addresses of the API in the family of ip, as far as they are worth a probe.
+func (w *Watcher) apiAddressesFor(ip netip.Addr) (api []netip.AddrPort) {
+	for _, at := range w.location.Load().API {
+		if at.Addr().Is4() == ip.Is4() && w.crossesInternet(at.Addr()) {
 			api = append(api, at)
 		}
 	}

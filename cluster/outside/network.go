@@ -17,7 +17,8 @@ type Network interface {
 	HalfOpen(ctx context.Context, addresses []netip.AddrPort) []error
 	// Connect is [network.ConnectFrom]. It may be called beside the other methods.
 	Connect(ctx context.Context, from netip.Addr, to netip.AddrPort) error
-	// Clients returns a hash of each connection from another machine to these ports of localAddr. process is the ID of the
-	// balancer's process, or 0 if it is not known. An error means that the connections cannot be seen.
-	Clients(localAddr netip.Addr, ports []uint16, process int) (map[uint64]bool, error)
+	// Clients returns a hash of each connection from another machine to these ports of localAddr, if isClient accepts that
+	// machine's address. process is the ID of the balancer's process, or 0 if it is not known. An error means that the
+	// connections cannot be seen.
+	Clients(localAddr netip.Addr, ports []uint16, process int, isClient func(netip.Addr) bool) (map[uint64]bool, error)
 }

@@ -118,7 +118,7 @@ func (w *Watcher) probeMembers(ctx context.Context, targets []target) {
 
 // probeAPI connects to the API and records the outcome. After a failure, the next probe uses the API's next address.
 func (w *Watcher) probeAPI(ctx context.Context, t target) {
-	h, api := w.histories[t.destination], w.location.Load().apiAddressesFor(t.ip)
+	h, api := w.histories[t.destination], w.apiAddressesFor(t.ip)
 	if len(api) > 0 && w.network.Connect(ctx, t.source, api[h.failures%len(api)]) == nil {
 		h.recordOutcome(answered)
 	} else {

@@ -3,24 +3,26 @@ package outside
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
 )
 
 // addOwnEndpoints adds to facts the addresses and ports at which the other members can probe this balancer, and which of
 // these ports are closed.
-func (w *Watcher) addOwnEndpoints(facts *fsm.Outside) {
+func (w *Watcher) addOwnEndpoints(facts *fsm.Outside, now time.Time) {
 	var public []netip.Addr
 	for _, ip := range w.addresses {
 		if slices.ContainsFunc(public, sameFamilyAs(ip)) {
 			continue
 		}
-		if own := w.findPublicAddress(ip); own.IsValid() {
+		if own := w.findPublicAddress(ip, now); own.IsValid() {
 			public = append(public, own)
 		}
 	}
 	w.public = public
 	facts.Public, facts.Ports = public, w.cluster.Ports()
+	facts.PublicReplaced = w.isPublicAddressReplaced()
 	addClosed := func(named, local netip.Addr) {
 		for _, port := range facts.Ports {
 			if _, listening, err := w.network.Queue(netip.AddrPortFrom(local, port)); err == nil && !listening {
@@ -29,7 +31,9 @@ func (w *Watcher) addOwnEndpoints(facts *fsm.Outside) {
 		}
 	}
 	for _, ip := range public {
-		addClosed(ip, ip)
+		if !slices.Contains(w.addresses, ip) { // The floating IPs follow below.
+			addClosed(ip, w.localAddrBehind(ip))
+		}
 	}
 	for _, ip := range w.addresses {
 		if localAddr, known := w.location.Load().LocalAddrs[ip]; known {
@@ -41,8 +45,14 @@ func (w *Watcher) addOwnEndpoints(facts *fsm.Outside) {
 // findPublicAddress returns this machine's own address on the side of the clients of ip; the zero Addr if it has none.
 //
 // An address stays in use when it is lost, or when the default route moves to a private interface. Its probes must then fail.
-func (w *Watcher) findPublicAddress(ip netip.Addr) netip.Addr {
+func (w *Watcher) findPublicAddress(ip netip.Addr, now time.Time) netip.Addr {
 	location := w.location.Load()
+	if w.isPublicAddressReplaced() {
+		if len(location.LocalAddrs) == 0 {
+			return netip.Addr{} // This machine could not tell yet which of its ports are closed.
+		}
+		return w.settledPublicAddress(now)
+	}
 	var before netip.Addr
 	if i := slices.IndexFunc(w.public, sameFamilyAs(ip)); i >= 0 {
 		before = w.public[i]

@@ -40,13 +40,17 @@ func (w *Watcher) findTargets(now time.Time) []target {
 		holderTargets = append(holderTargets, w.floatingIPTargets(ip, now)...)
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.state.Reports)) {
-		if targets := w.publicAddressTargets(id); w.holdsAnyAddress(id) {
+		if targets := w.publicAddressTargets(id, now); w.holdsAnyAddress(id) {
 			holderTargets = append(holderTargets, targets...)
 		} else {
 			standbyTargets = append(standbyTargets, targets...)
 		}
 	}
 	all := slices.Concat(w.ownAPITargets(), holderTargets, standbyTargets)
+	if w.isPublicAddressReplaced() && !w.settledPublicAddress(now).IsValid() {
+		// Only the probe from the floating IP stays, because fsm gives that probe the time to settle.
+		all = slices.DeleteFunc(all, func(t target) bool { return t.kind != fsm.ProbeAPIFromFloatingIP })
+	}
 	return all[:min(len(all), maxTargets)]
 }
 
@@ -66,10 +70,10 @@ func (w *Watcher) floatingIPTargets(ip netip.Addr, now time.Time) (targets []tar
 			proven: w.hasProof(func(p fsm.Proof) bool { return p.IP == ip && p.Kind == kind && p.Port == port }),
 		})
 	}
-	location := w.location.Load()
-	localAddr, known := location.LocalAddrs[ip]
+	localAddr, known := w.location.Load().LocalAddrs[ip]
+	sendsFromIP := known && (!w.isPublicAddressReplaced() || w.reading.Load().addr == ip)
 	switch {
-	case holder == w.cluster.Self && known && len(location.apiAddressesFor(ip)) > 0:
+	case holder == w.cluster.Self && sendsFromIP && len(w.apiAddressesFor(ip)) > 0:
 		add(fsm.ProbeAPIFromFloatingIP, 0, localAddr)
 	case holder != w.cluster.Self && !w.isLocal(ip): // A machine that carries the address would answer itself.
 		for _, port := range report.Outside.Ports {
@@ -81,12 +85,15 @@ func (w *Watcher) floatingIPTargets(ip netip.Addr, now time.Time) (targets []tar
 
 // publicAddressTargets returns the probes of the public addresses of the member id. A member that has stopped is not probed,
 // because its addresses may pass to strangers.
-func (w *Watcher) publicAddressTargets(id string) (targets []target) {
+func (w *Watcher) publicAddressTargets(id string, now time.Time) (targets []target) {
 	report := w.state.Reports[id]
 	if id == w.cluster.Self || report.Outside == nil || report.Stops() {
 		return nil
 	}
 	for _, ip := range report.Outside.Public {
+		if report.Outside.PublicReplaced && w.mayBeReleased(id, ip, now) {
+			continue
+		}
 		for _, port := range report.Outside.Ports {
 			targets = append(targets, target{
 				destination: destination{fsm.ProbePublicAddress, ip, port}, process: probedProcess{id, report.Boot},
@@ -104,9 +111,10 @@ func (w *Watcher) publicAddressTargets(id string) (targets []target) {
 // fail, to show whose network is at fault.
 func (w *Watcher) ownAPITargets() (targets []target) {
 	for _, ip := range w.public {
-		if len(w.location.Load().apiAddressesFor(ip)) > 0 && (w.isHolderFailingToReachAPI(ip) || w.areAllMembersSilent(ip)) {
+		if len(w.apiAddressesFor(ip)) > 0 && (w.isHolderFailingToReachAPI(ip) || w.areAllMembersSilent(ip)) {
 			targets = append(targets, target{
-				destination: destination{fsm.ProbeAPIFromPublicAddress, ip, 0}, process: probedProcess{member: w.cluster.Self}, source: ip,
+				destination: destination{fsm.ProbeAPIFromPublicAddress, ip, 0}, process: probedProcess{member: w.cluster.Self},
+				source: w.localAddrBehind(ip),
 				proven: true, // This probe is sent only because a proven probe has failed.
 			})
 		}
@@ -152,6 +160,9 @@ func (w *Watcher) areAllMembersSilent(own netip.Addr) bool {
 func ConcernsOthers(before, after *fsm.Outside) bool {
 	if before == nil {
 		before = &fsm.Outside{}
+	}
+	if after.PublicReplaced && !slices.Equal(before.Public, after.Public) {
+		return true
 	}
 	return !slices.Equal(before.Closed, after.Closed) || !slices.Equal(silentAPIProbes(before), silentAPIProbes(after))
 }

@@ -28,6 +28,9 @@ type Options struct {
 	Network Network
 	// Locate finds out the addresses of this machine and of the cloud's API. It is nil on a witness.
 	Locate func(context.Context) Location
+	// ReadPublicAddress returns the public address that this machine has now, or the zero Addr. It is set only in a cloud in
+	// which a floating IP replaces that address: see replaced.go.
+	ReadPublicAddress func(context.Context) (netip.Addr, error)
 	// Carrying says when this machine has the addresses at which the packets of clients arrive.
 	Carrying Carrying
 	Settings Settings
@@ -68,13 +71,15 @@ type Cluster struct {
 // Watcher watches, from one member, whether clients can reach the balancers. SetSettings and LogChanged are safe for
 // concurrent use.
 type Watcher struct {
-	network  Network
-	locate   func(context.Context) Location
-	carrying Carrying
-	cluster  Cluster
+	network           Network
+	locate            func(context.Context) Location
+	readPublicAddress func(context.Context) (netip.Addr, error)
+	carrying          Carrying
+	cluster           Cluster
 
 	settings atomic.Pointer[Settings]
 	location atomic.Pointer[Location]
+	reading  atomic.Pointer[publicAddressReading]
 	changed  chan struct{} // signals that the log or the settings have changed
 
 	// Only Run uses the following fields. state and addresses are read again when the log has changed.
@@ -89,7 +94,11 @@ type Watcher struct {
 
 // New returns a Watcher, which does nothing until Run is called.
 func New(o Options, c Cluster) *Watcher {
-	w := &Watcher{network: o.Network, locate: o.Locate, carrying: o.Carrying, cluster: c, changed: make(chan struct{}, 1)}
+	w := &Watcher{
+		network: o.Network, locate: o.Locate, readPublicAddress: o.ReadPublicAddress, carrying: o.Carrying,
+		cluster: c, changed: make(chan struct{}, 1),
+	}
+	w.reading.Store(&publicAddressReading{})
 	w.settings.Store(&o.Settings)
 	w.location.Store(&Location{})
 	w.resetObservations()
@@ -116,6 +125,9 @@ func (w *Watcher) Run(ctx context.Context) {
 	defer wg.Wait()
 	if w.isBalancer() {
 		wg.Go(func() { w.runLocationUpdates(ctx) })
+	}
+	if w.isPublicAddressReplaced() {
+		wg.Go(func() { w.runPublicAddressUpdates(ctx) })
 	}
 	w.readState()
 	timer := time.NewTimer(0)
@@ -185,7 +197,7 @@ func (w *Watcher) runRound(ctx context.Context) (hurry bool) {
 	hurry = w.addProbeResults(&facts)
 	if w.isBalancer() {
 		now := time.Now() // The probes may have waited.
-		w.addOwnEndpoints(&facts)
+		w.addOwnEndpoints(&facts, now)
 		faultPending := w.addKernelFaults(&facts, now)
 		awaitingClient := w.addVisits(&facts, now)
 		hurry = hurry || faultPending || awaitingClient

@@ -29,8 +29,22 @@ func OutsideOptions(c *config.Config, network outside.Network) *outside.Options 
 	}
 	if c.Node.Role != config.RoleWitness {
 		o.Locate = (&locator{cfg: *c}).findLocation
+		o.ReadPublicAddress = findPublicAddressReader(c.Provider)
 	}
 	return o
+}
+
+// findPublicAddressReader returns the function for outside.Options.ReadPublicAddress, or nil if the machine keeps its own public
+// address in this cloud.
+func findPublicAddressReader(p config.Provider) func(context.Context) (netip.Addr, error) {
+	if p.Cloud == nil {
+		return nil
+	}
+	provider, err := NewMetadataProvider(p)
+	if addresser, ok := provider.(assigner.PublicAddresser); ok && err == nil {
+		return addresser.PublicAddress
+	}
+	return nil
 }
 
 // OutsideSettings returns the part of Outside's options that a reload can change.
@@ -41,43 +55,55 @@ func OutsideSettings(c *config.Config) outside.Settings {
 // locator finds the addresses of this balancer that the probes from outside need. It is not safe for concurrent use.
 type locator struct {
 	cfg config.Config
-	// These addresses are fetched from the metadata service only once, because they stay the same while the machine runs.
+	// The following fields are fetched from the metadata service only until it answers, because they stay the same while the
+	// machine runs.
 	localAddrs map[netip.Addr]netip.Addr
-	public     []netip.Addr
+	place      *assigner.Place
+	apiURL     string
 }
 
 // findLocation returns this balancer's local and public addresses, and the addresses of the cloud's API.
 func (l *locator) findLocation(ctx context.Context) outside.Location {
 	if l.localAddrs == nil {
-		l.fetchMetadata(ctx)
+		l.fetchLocalAddrs(ctx)
 	}
-	location := outside.Location{LocalAddrs: l.localAddrs, Public: l.public}
+	location := outside.Location{LocalAddrs: l.localAddrs}
 	switch p := l.cfg.Provider; {
 	case p.Cloud != nil:
-		location.API = ResolveAPI(ctx, p.Cloud.APIURL)
+		if l.place == nil {
+			l.fetchPlace(ctx)
+		}
+		if l.place != nil && l.place.Public.IsValid() {
+			location.Public = []netip.Addr{l.place.Public}
+		}
+		if l.apiURL == "" {
+			l.apiURL, _ = FindAPIURL(ctx, p) // After an error, the next call tries again.
+		}
+		location.API = ResolveAPI(ctx, l.apiURL)
 	case p.Layer2 != nil:
 		location.Public = listInterfaceAddrs(p.Layer2.Interface, l.cfg.FloatingIPs)
 	}
 	return location
 }
 
-// fetchMetadata fills l.localAddrs and l.public from the metadata service.
-func (l *locator) fetchMetadata(ctx context.Context) {
+// fetchLocalAddrs fills l.localAddrs, if the metadata service answers.
+func (l *locator) fetchLocalAddrs(ctx context.Context) {
 	localAddrs, err := LocalAddrs(ctx, &l.cfg)
 	if err != nil {
-		return // The next call of findLocation tries again.
+		return
 	}
 	l.localAddrs = map[netip.Addr]netip.Addr{}
 	for i, ip := range l.cfg.FloatingIPs {
 		l.localAddrs[ip] = localAddrs[i]
 	}
-	if l.cfg.Provider.Cloud == nil {
-		return
-	}
-	provider, _ := NewMetadataProvider(l.cfg.Provider) // The same call has just succeeded in LocalAddrs.
-	if describer, ok := provider.(assigner.Describer); ok {
-		if place, err := describer.Describe(ctx); err == nil && place.Public.IsValid() {
-			l.public = []netip.Addr{place.Public}
+}
+
+// fetchPlace fills l.place, if the metadata service answers.
+func (l *locator) fetchPlace(ctx context.Context) {
+	provider, err := NewMetadataProvider(l.cfg.Provider)
+	if describer, ok := provider.(assigner.Describer); ok && err == nil {
+		if place, err := describer.Describe(ctx); err == nil {
+			l.place = &place
 		}
 	}
 }
