@@ -249,8 +249,7 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 		l.noteFoundElsewhere(a, o.IP, out.From, now)
 	}
 	if isOwnFault(err) && l.self.faultOf(causeClaim) == "" { // a self-test tells whether this node or the target is at fault
-		l.selfTest.refusals[fsm.Refusal{IP: o.IP, Member: o.To}] = err
-		l.selfTest.due = now
+		l.selfTest.requestAfter(err, fsm.Refusal{IP: o.IP, Member: o.To}, now)
 	}
 	delay := retryDelay(a.failures, now.Sub(a.failingSince), err)
 	a.failures++

@@ -21,17 +21,28 @@ const (
 
 // selfTest is the schedule of this node's tests of itself.
 type selfTest struct {
-	due      time.Time
-	running  bool
-	failures int
-	refusals map[fsm.Refusal]error // the orders that the cloud has refused since the last self-test
+	due       time.Time
+	running   bool
+	failures  int
+	requested bool                  // a call of the Claimer has failed since the last self-test, perhaps through this node's fault
+	refusals  map[fsm.Refusal]error // the orders that the cloud has refused since the last self-test
 }
 
-// startSelfTestIfDue starts a self-test if one is due. A leader needs no self-test unless the cloud has refused something,
+// requestAfter schedules a self-test at once, because an order has failed with err. If the self-test passes, the order's target
+// will get the blame, unless the cloud has never seen the order. At AWS, a move cuts the leader's connections for a moment.
+func (s *selfTest) requestAfter(err error, order fsm.Refusal, now time.Time) {
+	if !errors.Is(err, assigner.ErrNoConnection) {
+		s.refusals[order] = err
+	}
+	s.requested = true
+	s.due = now
+}
+
+// startSelfTestIfDue starts a self-test if one is due. A leader needs no self-test unless a call of the Claimer has failed,
 // because verifying the addresses proves as much.
 func (l *loop) startSelfTestIfDue(now time.Time) {
 	s := &l.selfTest
-	unneeded := l.lead != nil && l.self.faultOf(causeClaim) == "" && len(s.refusals) == 0
+	unneeded := l.lead != nil && l.self.faultOf(causeClaim) == "" && !s.requested
 	if l.cfg.Claimer == nil || l.stopping || s.running || unneeded {
 		return
 	}
@@ -62,7 +73,7 @@ func (n *Node) SelfTest(ctx context.Context) error {
 // handleSelfTestResult reports the result of a self-test, and schedules the next self-test.
 func (l *loop) handleSelfTestResult(err error) {
 	s := &l.selfTest
-	s.running = false
+	s.running, s.requested = false, false
 	switch {
 	case err == nil:
 		s.failures = 0
