@@ -162,7 +162,9 @@ func (c *Cloud) WriteClaim(ctx context.Context, ip netip.Addr, instance string, 
 		c.claims.Store(ip, Claim{instance, time.Now()})
 	}
 	switch {
-	case refusal != nil:
+	case refusal != nil && !written:
+		// Once bytes are written, the cloud may have the whole request: check also refuses the last words of TLS, when a
+		// connection is closed after its answer has not come.
 		return "", &assigner.Error{Class: assigner.NoRight, Op: "write the request", Err: refusal}
 	case err != nil:
 		return "", err
