@@ -55,6 +55,18 @@ func TestClaimCutsOffItsOwnAnswer(t *testing.T) {
 			t.Errorf("the move took %v, although the metadata showed it after a second", took)
 		}
 	})
+	inRegion(t, func(t *testing.T, r *region, p *Provider) { // A new daemon takes its first hint after the claim.
+		r.SetVPCEndpoint(false)
+		if err := p.SelfTest(t.Context(), ip); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		time.AfterFunc(time.Second, func() { _, _ = p.Hint(t.Context()) })
+		r.mustFailOver(p, lb1)
+		if took := time.Since(began); took > 1500*time.Millisecond {
+			t.Errorf("the first move took %v", took)
+		}
+	})
 	inRegion(t, func(_ *testing.T, r *region, p *Provider) { // without hints
 		r.SetVPCEndpoint(false)
 		r.mustFailOver(p, lb1)

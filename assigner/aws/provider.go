@@ -132,6 +132,9 @@ func (p *Provider) SelfTest(ctx context.Context, ip netip.Addr) error {
 	if err != nil {
 		return err
 	}
+	if p.publicAddress.Load() == nil {
+		_, _ = p.Hint(ctx) // A new daemon may claim before its first hint, which must then see that the address has changed.
+	}
 	if _, err := p.readAddress(ctx, ip); err != nil {
 		return err
 	}
