@@ -23,5 +23,5 @@
 // To add a cloud, write its package here, with cloudhttp if it has an HTTP API. Then describe the cloud in clouds.All, and
 // add its New to wiring.Clouds. All other packages read that table, or ask whether the provider has one of the optional
 // interfaces in provider.go. A machine's ID may be a number or a text. A cloud either has a token file, or its provider signs its
-// requests itself, as package aws does. cmd/buoy/newcloud_test.go adds an invented cloud.
+// requests itself, as package aws does. cmd/buoy/newcloud_test.go and newcloud_signed_test.go add an invented cloud of each kind.
 package assigner

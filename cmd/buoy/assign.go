@@ -27,6 +27,7 @@ func newAssignCommand(g *globals) *cobra.Command {
 This replaces the assign-ip programs that keepalived's notify_master called. While the API is
 busy, fails or does not answer, it tries again, until --timeout. It does not need the daemon.
 A buoy cluster that manages the address moves it back, unless it is paused.
+It is for no other cloud.
 
 ` + tokenHelp + `
 DIGITALOCEAN_API_URL sets another API URL.
@@ -37,6 +38,9 @@ no token.`,
   notify_master "/usr/bin/buoy assign 203.0.113.10 123456789"  # keepalived`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			err := exactArgs(2)(cmd, args)
+			if err == nil {
+				err = o.refuseRoleCloud(cmd, args[1])
+			}
 			if err == nil {
 				o.ip, err = parseReservedIP(args[0])
 			}

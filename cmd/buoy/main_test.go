@@ -20,6 +20,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/buoy-lb/buoy/assigner/awstest"
 	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/assigner/hetznertest"
 	"github.com/buoy-lb/buoy/cluster/peernet"
@@ -40,6 +41,7 @@ func runScripts(t *testing.T, dir string) {
 		Dir: dir,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("GORACE", "atexit_sleep_ms=0") // or each command sleeps for a second when it exits
+			env.Values[ec2Key{}] = awstest.New()
 			env.Setenv("web", fmt.Sprint(web))
 			env.Setenv("http", fmt.Sprint(public))
 			return nil
@@ -50,7 +52,7 @@ func runScripts(t *testing.T, dir string) {
 			"exit": cmdExit, "until": cmdUntil, "get": cmdGet, "sub": cmdSub,
 			"nodes": cmdNodes, "service": cmdService, "notify": cmdNotify,
 			"account": cmdAccount, "holder": cmdHolder, "writes": cmdWrites, "refuse": cmdRefuse, "busy": cmdBusy,
-			"hcloud": cmdHcloud, "acme": cmdAcme,
+			"hcloud": cmdHcloud, "acme": cmdAcme, "zenith": cmdZenith, "ec2": cmdEC2,
 			"webhook": cmdWebhook, "appendto": cmdAppend, "recipe": cmdRecipe,
 			"redeem": cmdRedeem,
 		},

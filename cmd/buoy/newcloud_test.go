@@ -22,7 +22,7 @@ import (
 // acme is the provider of an invented cloud. Its API answers the number of the box that has an address.
 type acme struct{ *cloudhttp.Cloud }
 
-// acmeMain is buoy with that cloud. What it does here is all that a new cloud needs besides its provider.
+// acmeMain is buoy with that cloud and with zenith. What it does here is all that a new cloud needs besides its provider.
 func acmeMain() {
 	clouds.All = append(clouds.All, clouds.Cloud{
 		Name: "acme", Title: "Acme", Noun: "box", IDKey: "box_id",
@@ -40,6 +40,7 @@ func acmeMain() {
 		}
 		return acme{c}, nil
 	}
+	addZenith()
 	main()
 }
 

@@ -52,7 +52,7 @@ DIGITALOCEAN_API_URL sets another API URL.
 
 With --provider hetzner it measures a floating IP between two servers of Hetzner Cloud. The
 environment variable HCLOUD_TOKEN then has the token, with read & write access; HCLOUD_ENDPOINT
-sets another API URL.
+sets another API URL. It is not for AWS.
 
 Exit status 0: measured, and the address is back. 1: anything else. 2: a wrong argument, or no token.`,
 		Example: `  buoy probe 203.0.113.10 --between 123456789,123456790 --rounds 5
@@ -62,6 +62,9 @@ Exit status 0: measured, and the address is back. 1: anything else. 2: a wrong a
 			if err := exactArgs(1)(cmd, args); err != nil {
 				return err
 			}
+			if err := o.refuseRoleCloud(cmd, append([]string{o.Cloud}, o.between...)...); err != nil {
+				return err
+			}
 			return o.parseArgs(args[0])
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd, g.newClient()) },
@@ -69,7 +72,7 @@ Exit status 0: measured, and the address is back. 1: anything else. 2: a wrong a
 	o.addFlags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&o.Cloud, "provider", probe.DigitalOcean, "the `cloud`: digitalocean or hetzner")
-	f.IntSliceVar(&o.between, "between", nil, "the `IDs` of two droplets or servers, both of which serve; required")
+	f.StringSliceVar(&o.between, "between", nil, "the `IDs` of two droplets or servers, both of which serve; required")
 	f.IntVar(&o.Rounds, "rounds", 5, "move it there and back this many `times`, 1 to 100")
 	f.StringVar(&o.URL, "url", "", "the `URL` of the service behind the address (default http://IP/)")
 	f.DurationVar(&o.Poll, "poll", 300*time.Millisecond, "read the API this `often`, 20ms to 5s; the API allows 250 requests a minute")
@@ -83,7 +86,7 @@ Exit status 0: measured, and the address is back. 1: anything else. 2: a wrong a
 type probeCommand struct {
 	account
 	probe.Options
-	between   []int
+	between   []string
 	yes, json bool
 }
 
@@ -99,12 +102,15 @@ func (o *probeCommand) parseArgs(ip string) (err error) {
 			o.URL = "http://[" + o.IP.String() + "]/"
 		}
 	}
+	for i, id := range o.between[:min(len(o.between), 2)] {
+		o.Between[i], _ = parseDroplet(id) // An invalid ID becomes 0, which is refused below.
+	}
 	switch {
 	case o.Cloud != probe.DigitalOcean && o.Cloud != probe.Hetzner:
 		return fmt.Errorf("--provider %q: want %s or %s", o.Cloud, probe.DigitalOcean, probe.Hetzner)
 	case o.Cloud == probe.Hetzner && o.tokenConfig != "":
 		return errors.New("--token-config is for DigitalOcean: put Hetzner's token into HCLOUD_TOKEN")
-	case len(o.between) != 2 || slices.Min(o.between) < 1 || o.between[0] == o.between[1]:
+	case len(o.between) != 2 || slices.Min(o.Between[:]) < 1 || o.Between[0] == o.Between[1]:
 		return errors.New("--between: want the IDs of two droplets or servers, such as 123456789,123456790")
 	case o.Rounds < 1 || o.Rounds > maxProbeRounds:
 		return fmt.Errorf("--rounds %d: want 1 to %d", o.Rounds, maxProbeRounds)
@@ -121,7 +127,6 @@ func (o *probeCommand) run(cmd *cobra.Command, daemon *api.Local) (err error) {
 	if err != nil {
 		return err
 	}
-	o.Between = [2]int(o.between)
 	o.EffectTimeout = probeMoveTimeout
 	o.UserAgent = "buoy/" + version + " (probe)"
 	o.Version = version
@@ -214,7 +219,7 @@ func checkUnmanaged(ctx context.Context, daemon *api.Local, ip netip.Addr) error
 func (o *probeCommand) promptToBegin(cmd *cobra.Command, holder int) error {
 	out, machine := cmd.ErrOrStderr(), clouds.Of(o.Cloud).Noun
 	output.Progress(out, "this moves the live address %s %d times between the %ss %d and %d; each move takes about 10 s, and may interrupt the service",
-		o.IP, 2*o.Rounds, machine, o.between[0], o.between[1])
+		o.IP, 2*o.Rounds, machine, o.Between[0], o.Between[1])
 	output.Progress(out, "it is at %s %d now, and returns there at the end, also after Ctrl-C", machine, holder)
 	return promptToContinue(cmd, o.yes, "nothing was moved")
 }

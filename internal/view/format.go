@@ -215,7 +215,7 @@ func (s Status) DescribePlace(ip Address) string {
 // String returns the floating IP, its state and its holder in a few words.
 func (ip Address) String() string {
 	if ip.Holder != "" && ip.State == AddressLost {
-		return ip.IP.String() + " does not exist at the cloud, as far as the token can see"
+		return ip.IP.String() + " does not exist at the cloud, as far as buoy can see"
 	}
 	state := string(ip.State)
 	if ip.State == AddressClaiming {

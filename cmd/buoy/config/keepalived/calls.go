@@ -70,8 +70,11 @@ func (p program) detectAPI() string {
 }
 
 // usesCloud reports whether calls, the program's text, contains the host of the cloud's API or one of the cloud's tools.
-// A program whose text cannot be read is judged by its name.
+// A program whose text cannot be read is judged by its name. If the cloud has Calls, only they count.
 func (p program) usesCloud(c clouds.Cloud, calls string) bool {
+	if c.Calls != nil {
+		return c.Calls.Move.MatchString(calls) && !c.Calls.Other.MatchString(calls)
+	}
 	api, err := url.Parse(c.APIURL)
 	if err == nil && strings.Contains(calls, api.Host) {
 		return true
@@ -111,6 +114,20 @@ func (p program) findArgumentIPs() (ips []netip.Addr) {
 	separates := func(r rune) bool { return strings.ContainsRune(` =/"'`, r) }
 	for _, word := range strings.FieldsFunc(stripMachineAddresses(strings.Join(words, " ")), separates) {
 		if ip, ok := parseIP(word); ok {
+			ips = append(ips, ip)
+		}
+	}
+	return ips
+}
+
+// findCallIPs returns the addresses that the program's calls to its cloud name as the floating IP.
+func (p program) findCallIPs() (ips []netip.Addr) {
+	calls := clouds.Of(p.detectAPI()).Calls
+	if calls == nil {
+		return nil
+	}
+	for _, match := range calls.Address.FindAllStringSubmatch(p.stripMessages(), -1) {
+		if ip, ok := parseIP(match[1]); ok {
 			ips = append(ips, ip)
 		}
 	}

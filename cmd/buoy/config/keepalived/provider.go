@@ -87,9 +87,9 @@ func (c *conversion) removeMemberIPs(ips []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(ips, func(a netip.Addr) bool { return slices.Contains(c.memberIPs, a) })
 }
 
-// writeMovedIPs writes the addresses that the programs move as floating_ips. Addresses in virtual_ipaddress and among a
-// program's arguments are known to move, while an address in the text of a script is only a guess. With a cloud, private
-// addresses are often listed only because keepalived requires a virtual_ipaddress block.
+// writeMovedIPs writes the addresses that the programs move as floating_ips. Addresses in virtual_ipaddress and among the
+// arguments of a program or of its call to the cloud are known to move, while any other address in a script is only a guess.
+// With a cloud, private addresses are often listed only because keepalived requires a virtual_ipaddress block.
 func (c *conversion) writeMovedIPs(moving []program, virtual []virtualAddress) {
 	var known, private, named, guessed []netip.Addr
 	m, where := moving[0], c.formatPosition(moving[0].at)
@@ -101,7 +101,7 @@ func (c *conversion) writeMovedIPs(moving []program, virtual []virtualAddress) {
 		}
 	}
 	for _, p := range moving {
-		for _, a := range c.removeMemberIPs(p.findArgumentIPs()) {
+		for _, a := range c.removeMemberIPs(append(p.findArgumentIPs(), p.findCallIPs()...)) {
 			if !config.IsPrivate(a) {
 				named = append(named, a)
 			} else if clouds.Of(p.detectAPI()).APIURL == "" {
@@ -148,7 +148,7 @@ func (c *conversion) writeSpread(ips []netip.Addr, api string) {
 	case c.prioritiesDiffer && len(ips) > 1:
 		c.writeKey(0, "spread: true", "as with the priorities of %s; which balancer gets which address may differ", joinUnits(c.mergedUnits, unit.name))
 	case cloud.MaxPerInstance == 1 && max(v4, len(ips)-v4) > 1:
-		c.writeKey(0, "spread: true", "the balancers share the addresses: a %s has at most one of each family", cloud.Noun)
+		c.writeKey(0, "spread: true", "the balancers share the addresses: %s has at most one of each family", cloud.NounWithArticle())
 	}
 }
 
@@ -160,7 +160,7 @@ func (c *conversion) writeMoverProvider(moving []program) {
 	c.writeKey(0, "provider:", "")
 	c.explainFlaw(2, m, false)
 	if cloud := clouds.Of(m.detectAPI()); cloud.APIURL != "" {
-		todo := "give the instance a role; sudo buoy doctor prints its policy"
+		todo := "give the " + cloud.Noun + " a role; sudo buoy doctor prints its policy"
 		if cloud.HasToken() {
 			todo = "the API token, in /etc/buoy/" + cloud.TokenFile
 		}

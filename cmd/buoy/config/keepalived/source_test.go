@@ -156,7 +156,7 @@ func TestMistakes(t *testing.T) {
 
 // For every input, reading ends without a panic, and the result is valid.
 func FuzzConvert(f *testing.F) {
-	for _, path := range []string{"digitalocean", "nopreempt", "checks", "shared", "sync-group", "active-active", "dual-stack", "other-cloud"} {
+	for _, path := range []string{"digitalocean", "nopreempt", "checks", "shared", "sync-group", "active-active", "dual-stack", "aws", "other-cloud"} {
 		text, err := os.ReadFile(filepath.Join("testdata", path+".conf"))
 		if err != nil {
 			f.Fatal(err)

@@ -13,8 +13,9 @@ preempt: false                      # still takes over from a holder whose weigh
 floating_ips: [203.0.113.10]
 # 10.114.0.200 (other-cloud.conf:11) is left out: a cloud moves only its own addresses. If clients use this one: /usr/share/doc/buoy/docs/layer2.md
 provider:
-  # instead of /usr/bin/aws (other-cloud.conf:13). TODO: give the instance a role; sudo buoy doctor prints its policy
-  aws: {}
+  command:
+    claim: [/usr/bin/openstack, server, add, floating, ip, lb1, "{ip}"]
+    # TODO: holder: [/a/program, "{ip}"], so that buoy can verify the holder: /usr/share/doc/buoy/docs/command.md
 
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
