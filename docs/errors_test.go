@@ -46,8 +46,10 @@ var (
 	placeholder = regexp.MustCompile(`"?(%[-+#0]*(\[\d+\])?[0-9.]*[a-zA-Z]|\{[a-z]+\}|\b[A-Z][A-Z0-9_]*\b)+"?`)
 )
 
-// shape is a text with * for what the program puts in.
-func shape(text string) string { return placeholder.ReplaceAllString(text, "*") }
+// shape is a text with * for what the program puts in. %.0w puts in nothing.
+func shape(text string) string {
+	return placeholder.ReplaceAllString(strings.ReplaceAll(text, "%.0w", ""), "*")
+}
 
 func isSaid(said map[string]bool, quote string) bool {
 	beginning, cut := strings.CutSuffix(quote, "…")

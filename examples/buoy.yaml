@@ -58,7 +58,7 @@ floating_ips: [203.0.113.10]        # the addresses to manage; digitalocean: one
                                     # each, or with spread as many as you like
 spread: false                       # true: the balancers share the addresses; false: one has them all
 
-provider:                           # exactly one; the others: hetzner.yaml, layer2.yaml, command-provider.yaml
+provider:                           # exactly one; the others: aws.yaml, hetzner.yaml, layer2.yaml, command-provider.yaml
   digitalocean:
     token_file: /etc/buoy/do-token  # as secret_file; re-read when it changes
     droplet_id: auto                # from the metadata service, or the number
