@@ -122,10 +122,12 @@ func (p Provider) listSettings() []setting {
 	case p.Cloud != nil:
 		c := p.Cloud
 		keys = []setting{
-			{"token_file", c.TokenFile, needsRestart},
 			{clouds.Of(p.Kind).IDKey, formatInstance(c.Instance), needsRestart},
 			{"api_url", c.APIURL, needsRestart},
 			{"metadata_url", c.MetadataURL, needsRestart},
+		}
+		if clouds.Of(p.Kind).HasToken() {
+			keys = append(keys, setting{"token_file", c.TokenFile, needsRestart})
 		}
 	case p.Command != nil:
 		c := p.Command

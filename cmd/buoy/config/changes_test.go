@@ -132,6 +132,8 @@ func TestDocumentedTable(t *testing.T) {
 	for kind := range providersOf {
 		known = append(known, withProvider(t, kind).Provider.listSettings()...)
 	}
+	// providersOf lacks aws, because no file can set its TokenFile, which TestEveryFieldIsLiveOrRefused would change.
+	known = append(known, mustParse(t, strings.Replace(minimal, "digitalocean", "aws", 1)).Provider.listSettings()...)
 	for _, s := range known {
 		want := "restart"
 		if s.live {
