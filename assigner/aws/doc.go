@@ -11,7 +11,7 @@
 //
 //   - A move changes the public addresses of both machines. The target's own address is released, and the former holder may have
 //     none for a while. Connections to the API then die in silence, so the provider closes them after each claim, and whenever
-//     the metadata shows another public address.
+//     the metadata shows another public address. That change also stands for the answer to a claim that has cut off its own.
 //   - A claim displaces any other Elastic IP of the target. So the self-test fails on an instance that has one.
 //   - A signature is valid only within 15 minutes of Amazon's time. The provider signs with the time of the last answer, so that
 //     a wrong clock on this machine does not matter.

@@ -74,6 +74,12 @@ func (p *Provider) explainRefusal(ctx context.Context, resp *http.Response, text
 	return out
 }
 
+// isUnanswered reports whether a request that failed with err may have been carried out.
+func isUnanswered(err error) bool {
+	_, refused := errors.AsType[*cloudhttp.APIError](err)
+	return assigner.ClassOf(err) == assigner.Shared && !refused
+}
+
 func isAboutSignature(code string) bool {
 	switch code {
 	case "AuthFailure", "RequestExpired", "RequestTimeTooSkewed", "SignatureDoesNotMatch", "ExpiredToken", "InvalidClientTokenId":

@@ -21,7 +21,7 @@ func askEach(t *testing.T, p *Provider, allocation string) map[string]error {
 	_, errs["list"] = p.Addresses(t.Context())
 	errs["self-test"] = p.SelfTest(t.Context(), ip)
 	p.allocations.Store(ip, allocation) // A claim that has to read first would fail at that.
-	_, errs["claim"] = p.Claim(t.Context(), ip, lb1, allow)
+	_, errs["claim"] = p.Claim(t.Context(), ip, lb2, allow)
 	return errs
 }
 

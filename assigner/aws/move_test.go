@@ -10,6 +10,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/awstest"
+	"github.com/buoy-lb/buoy/assigner/cloudhttp"
 )
 
 func TestLaggingReadsCauseNoSecondWrite(t *testing.T) {
@@ -73,23 +74,33 @@ func TestClaimCutsOffItsOwnAnswer(t *testing.T) {
 	})
 }
 
-// TestLostAnswerAndLaggingReadsAreNoOwnFault has both at once. No read can confirm the first claim, so it is repeated, which
-// changes nothing. An own fault would send the address on to another balancer.
-func TestLostAnswerAndLaggingReadsAreNoOwnFault(t *testing.T) {
-	inRegion(t, func(t *testing.T, r *region, p *Provider) {
+// TestLostAnswerAndLaggingReadsCauseOneWrite has both at once, so only the metadata shows that the claim was accepted.
+func TestLostAnswerAndLaggingReadsCauseOneWrite(t *testing.T) {
+	inRegion(t, func(t *testing.T, r *region, _ *Provider) {
 		r.SetVPCEndpoint(false)
 		r.Steal(ip, lb2)
 		time.Sleep(time.Minute)
 		r.SetReadLag(10 * time.Second)
+		p := r.newProvider(lb1, func(o *cloudhttp.Options) { o.Instance = lb1 })
 		takeHints(t, p)
-		claimer, request := assigner.New(p, nil), assigner.Request{IP: ip, Fence: allowAlways, RecordedHolder: lb2, Epoch: 7}
-		out, err := claimer.Ensure(t.Context(), request)
-		if assigner.ClassOf(err) != assigner.Shared {
-			t.Errorf("the first attempt: %v; want a shared fault", err)
+		r.mustFailOver(p, lb1)
+	})
+}
+
+// TestHolderLearnsFromTheMetadataThatItsClaimWasAccepted lets the holder give the address away, which leaves it without a way to
+// the API. A claim that is lost on its way there must not count.
+func TestHolderLearnsFromTheMetadataThatItsClaimWasAccepted(t *testing.T) {
+	inRegion(t, func(t *testing.T, r *region, p *Provider) {
+		r.SetVPCEndpoint(false)
+		r.SetAddressDelay(time.Minute)
+		r.Steal(ip, lb1)
+		takeHints(t, p)
+		r.Inject(awstest.Fault{Action: awstest.Associate, Effect: awstest.Hang, Count: 1})
+		if _, err := p.Claim(t.Context(), ip, lb2, allow); assigner.ClassOf(err) != assigner.Shared {
+			t.Errorf("a claim without effect: %v; want a shared fault", err)
 		}
-		request.Before = out.After
-		if out, err = claimer.Ensure(t.Context(), request); err != nil || out.Confirmed.IsZero() || r.Holder(ip) != lb1 {
-			t.Errorf("the second attempt: %+v, %v; holder %q", out, err, r.Holder(ip))
+		if _, err := p.Claim(t.Context(), ip, lb2, allow); err != nil || r.Holder(ip) != lb2 {
+			t.Errorf("a claim that has cut off its answer: %v; holder %q", err, r.Holder(ip))
 		}
 	})
 }

@@ -92,7 +92,8 @@ func (p *Provider) Claim(ctx context.Context, ip netip.Addr, instance string, ch
 	}
 	// If this machine is the target or the former holder, its connections have just lost their public address.
 	defer p.Transport.CloseIdleConnections()
-	return p.WriteClaim(ctx, ip, instance, check, func(ctx context.Context) (string, error) {
+	before := p.publicAddress.Load()
+	action, err = p.WriteClaim(ctx, ip, instance, check, func(ctx context.Context) (string, error) {
 		var answer struct {
 			Association string `xml:"associationId"`
 			Accepted    bool   `xml:"return"`
@@ -103,6 +104,22 @@ func (p *Provider) Claim(ctx context.Context, ip netip.Addr, instance string, ch
 		}
 		return associationAction, p.forgetIfReleased(ip, err)
 	})
+	if isUnanswered(err) && p.metadataShowsMove(ctx, ip, instance, before) {
+		return associationAction, nil
+	}
+	return action, err
+}
+
+// metadataShowsMove reports whether this machine's public address has changed from before as a move of ip to instance changes it.
+// That replaces the answer which such a move cuts off. A former holder may be unable to read for a while, and would otherwise
+// count itself as the holder meanwhile.
+func (p *Provider) metadataShowsMove(ctx context.Context, ip netip.Addr, instance string, before *netip.Addr) bool {
+	isTarget := instance == p.KnownID()
+	if before == nil || (*before == ip) == isTarget {
+		return false // The move would not change this machine's address.
+	}
+	public, err := p.PublicAddress(ctx)
+	return err == nil && (public == ip) == isTarget
 }
 
 // newAssociation returns the request that moves ip to instance.
