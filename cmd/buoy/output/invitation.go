@@ -32,7 +32,7 @@ func describeContents(i api.Invitation, noToken bool) string {
 	case i.Token:
 		text += " and the API token"
 	case i.UsesRole:
-		text += ", but no secret of the cloud:\na balancer needs the same role there as this one"
+		text += ",\nbut no secret of the cloud: a balancer needs the same role there as this one"
 	case noToken:
 		text += ", but no API token"
 	}
