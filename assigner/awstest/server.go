@@ -107,9 +107,16 @@ func (s *Server) SetRole(id string, role Role) {
 	s.change(func() { s.mustFindInstanceLocked(id).Role = role })
 }
 
-// SetStopped sets whether the API refuses an instance as a target because of its state.
-func (s *Server) SetStopped(id string, stopped bool) {
-	s.change(func() { s.mustFindInstanceLocked(id).Stopped = stopped })
+// SetNoPublic sets whether an instance gets no public address but an Elastic IP. The instance must not hold one.
+func (s *Server) SetNoPublic(id string, on bool) {
+	s.change(func() {
+		in := s.mustFindInstanceLocked(id)
+		in.NoPublic = on
+		in.setPublic(netip.Addr{})
+		if !on {
+			in.setPublic(s.takePublicLocked())
+		}
+	})
 }
 
 // PublicAddress returns the public address that an instance has now; it is invalid if there is none.

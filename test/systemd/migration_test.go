@@ -58,7 +58,7 @@ func TestMigration(t *testing.T) {
 	}
 	sweepGroups(t)
 	cloud := newCloud(t)
-	certificate := serveAPI(t, cloud.API())
+	certificate := serveAPI(t, router, cloud.API())
 	g := readGuide(t)
 	for i := range 3 {
 		g.machines = append(g.machines, bootMachine(t, root, i+1))

@@ -39,6 +39,14 @@ func TestMonthOnHetzner(t *testing.T) {
 	s.failsOver()
 }
 
+func TestMonthOnAWS(t *testing.T) {
+	s, region := onAWS(t, 3*time.Second)
+	s.setUp()
+	s.month()
+	s.failsOver()
+	s.hidesCredentials(region)
+}
+
 func TestMonthOnLayer2(t *testing.T) {
 	s := onLayer2(t)
 	s.setUp()

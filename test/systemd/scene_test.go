@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"net/netip"
 	"regexp"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/buoy-lb/buoy/assigner/awstest"
 	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/assigner/hetznertest"
 )
@@ -22,7 +24,7 @@ func onDigitalOcean(t *testing.T, latency time.Duration) (*scene, *dotest.Server
 	s := newScene(t)
 	cloud := newCloud(t)
 	cloud.SetLatency(dotest.Fixed(latency))
-	s.certificate, s.first, s.deliver = serveAPI(t, cloud.API()), apiToken, toDroplet(cloud)
+	s.certificate, s.first, s.deliver = serveAPI(t, router, cloud.API()), apiToken, toDroplet(cloud)
 	s.renewToken = func() {
 		cloud.AddToken("next", nextToken, dotest.AssignScopes()...)
 		each(s.machines, "echo "+nextToken+" >/etc/buoy/do-token")
@@ -50,7 +52,7 @@ func onHetzner(t *testing.T, latency time.Duration) *scene {
 	}
 	project.AddFloatingIP(netip.PrefixFrom(floatingIP, 32), 0)
 	serveMetadata(t, func(number int) http.Handler { return project.Metadata(first + int64(number) - 1) })
-	s.certificate, s.first = serveAPI(t, http.StripPrefix("/v1", project.API())), apiToken
+	s.certificate, s.first = serveAPI(t, router, http.StripPrefix("/v1", project.API())), apiToken
 	s.deliver = func() (at, via string) {
 		return floatingIP.String(), fmt.Sprintf("10.114.0.%d", project.Holder(floatingIP)-first+2)
 	}
@@ -62,6 +64,36 @@ func onHetzner(t *testing.T, latency time.Duration) *scene {
 	s.boot()
 	return s
 }
+
+// instances are the IDs of the three machines at AWS.
+var instances = []string{"i-0a1b2c3d4e5f60001", "i-0a1b2c3d4e5f60002", "i-0a1b2c3d4e5f60003"}
+
+// onAWS boots three instances with a role, in a VPC without an endpoint for the API. An instance that loses the Elastic IP has
+// no public address for the time addressDelay.
+func onAWS(t *testing.T, addressDelay time.Duration) (*scene, *awstest.Server) {
+	t.Helper()
+	s := newScene(t)
+	newNetwork(t)
+	region := awstest.New()
+	region.SetAddressDelay(addressDelay)
+	for i, id := range instances {
+		region.AddInstance(awstest.Instance{ID: id, Private: netip.MustParseAddr(formatPrivateAddress(i)), Role: awstest.ReadWrite})
+	}
+	region.AddAddress(floatingIP, "")
+	startGateway(t, region)
+	serveMetadata(t, func(number int) http.Handler { return region.Metadata(instances[number-1]) })
+	s.certificate, s.first = serveAPI(t, publicEC2, region.API()), answer{question: codeQuestion}
+	s.deliver = func() (at, via string) {
+		private := formatPrivateAddress(slices.Index(instances, region.Holder(floatingIP)))
+		return private, private
+	}
+	s.renewToken = region.ExpireCredentials
+	s.boot()
+	return s, region
+}
+
+// formatPrivateAddress returns the address of the machine with this index.
+func formatPrivateAddress(index int) string { return fmt.Sprintf("10.114.0.%d", index+2) }
 
 // onLayer2 boots three machines without a cloud. They are to share a free address of their network.
 func onLayer2(t *testing.T) *scene {

@@ -94,6 +94,8 @@ type scene struct {
 	prometheus  prometheus
 	deliver     delivery
 	renewToken  func() // replaces the token on all machines, and revokes the old one; nil: no cloud
+
+	beforeJoin func(m *machine, code string) // may be nil
 }
 
 func newScene(t *testing.T) *scene {
@@ -150,6 +152,9 @@ func (s *scene) setUp() {
 			s.t.Fatalf("%s does not say how the next machine joins it", m.name)
 		}
 		codes = append(codes, code)
+		if s.beforeJoin != nil {
+			s.beforeJoin(s.machines[i+1], code+"@"+address)
+		}
 		answers = []answer{{question: codeQuestion, text: code + "@" + address, secret: true, shown: s.certificate == ""}, yes}
 	}
 	for _, m := range s.machines {
