@@ -105,6 +105,19 @@ func TestHolderLearnsFromTheMetadataThatItsClaimWasAccepted(t *testing.T) {
 	})
 }
 
+func TestCancelledClaimThatHasMovedTheAddressIsAccepted(t *testing.T) {
+	inRegion(t, func(t *testing.T, r *region, p *Provider) {
+		r.SetVPCEndpoint(false)
+		r.Steal(ip, lb1)
+		takeHints(t, p)
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond) // It ends before the next hint.
+		defer cancel()
+		if _, err := p.Claim(ctx, ip, lb2, allow); err != nil || r.Holder(ip) != lb2 {
+			t.Errorf("Claim = %v; holder %q", err, r.Holder(ip))
+		}
+	})
+}
+
 func TestFormerHolderReadsAgainOnceItHasAnAddress(t *testing.T) {
 	inRegion(t, func(t *testing.T, r *region, p *Provider) {
 		r.SetVPCEndpoint(false)

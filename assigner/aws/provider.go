@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/cloudhttp"
@@ -110,6 +111,9 @@ func (p *Provider) Claim(ctx context.Context, ip netip.Addr, instance string, ch
 	return action, err
 }
 
+// lastLookTimeout bounds how long a claim may outlive its context.
+const lastLookTimeout = 500 * time.Millisecond
+
 // metadataShowsMove reports whether this machine's public address has changed from before as a move of ip to instance changes it.
 // That replaces the answer which such a move cuts off. A former holder may be unable to read for a while, and would otherwise
 // count itself as the holder meanwhile.
@@ -118,6 +122,9 @@ func (p *Provider) metadataShowsMove(ctx context.Context, ip netip.Addr, instanc
 	if before == nil || (*before == ip) == isTarget {
 		return false // The move would not change this machine's address.
 	}
+	// The leader cancels a claim if the holder recovers meanwhile, and must still learn that the address has gone.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastLookTimeout)
+	defer cancel()
 	public, err := p.PublicAddress(ctx)
 	return err == nil && (public == ip) == isTarget
 }
