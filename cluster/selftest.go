@@ -38,11 +38,11 @@ func (s *selfTest) requestAfter(err error, order fsm.Refusal, now time.Time) {
 	s.due = now
 }
 
-// startSelfTestIfDue starts a self-test if one is due. A leader needs no self-test unless a call of the Claimer has failed,
-// because verifying the addresses proves as much.
+// startSelfTestIfDue starts a self-test if one is due. In most clouds, a leader needs no self-test unless a call of the
+// Claimer has failed, because verifying the addresses proves as much.
 func (l *loop) startSelfTestIfDue(now time.Time) {
 	s := &l.selfTest
-	unneeded := l.lead != nil && l.self.faultOf(causeClaim) == "" && !s.requested
+	unneeded := l.lead != nil && l.self.faultOf(causeClaim) == "" && !s.requested && !l.cfg.SelfTestProvesWrite
 	if l.cfg.Claimer == nil || l.stopping || s.running || unneeded {
 		return
 	}
