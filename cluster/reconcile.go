@@ -72,14 +72,13 @@ func (l *loop) mayWrite(p fsm.Placement, state fsm.State, leaders []fsm.Candidat
 	holder, _ := state.HolderOf(p.IP)
 	known := state.ClusterID != "" && (holder != "" || l.lead.addresses[p.IP].known)
 	able := l.reachesCloud() || len(leaders) > 0 && leaders[0].Member.ID == self
-	return l.cfg.Claimer != nil && !p.Leave && known && able && (!l.cfg.Local || p.Member == self)
+	return l.cfg.Claimer != nil && !p.Leave && known && able && !l.lead.superseded && (!l.cfg.Local || p.Member == self)
 }
 
 // reconcile moves an address to where it belongs or, if this node may not write, verifies where it is. It returns when the
 // next call of the Claimer is due, or zero if it waits for something other than time.
 func (l *loop) reconcile(p fsm.Placement, state fsm.State, mayWrite bool, now time.Time) time.Time {
 	a := l.lead.addresses[p.IP]
-	a.notePlacement(p, now)
 	moveTo, due := "", a.due // moveTo stays empty if the address is only to be verified
 	if mayWrite && fsm.NextStep(p.Member, a.unansweredOrder(p, state, now).To, false, "") == fsm.StepMove {
 		moveTo = p.Member

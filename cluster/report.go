@@ -222,6 +222,7 @@ type Policy struct {
 	PreemptDelay time.Duration
 	RestartGrace time.Duration
 	MoveAfter    time.Duration
+	Pair         bool
 	Ports        []uint16 // the ports that clients use
 	Outside      outside.Settings
 }
@@ -250,7 +251,7 @@ func (n *Node) SetPolicy(p Policy) {
 func (s *selfReport) setPolicy(p Policy) (fsm.Report, bool) {
 	return s.update(func(r *fsm.Report) {
 		s.member.Priority, s.member.Preempt, s.member.PreemptDelay = p.Priority, p.Preempt, p.PreemptDelay
-		s.member.RestartGrace, s.member.MoveAfter = p.RestartGrace, p.MoveAfter
+		s.member.RestartGrace, s.member.MoveAfter, s.member.Pair = p.RestartGrace, p.MoveAfter, p.Pair
 		_, r.Priority = fsm.AssessHealth(p.Priority, r.Checks)
 	})
 }

@@ -11,7 +11,7 @@ import (
 func canCompareBackends(members []Candidate) bool {
 	return !slices.ContainsFunc(members, func(c Candidate) bool {
 		reported := c.Report != nil && c.Report.Health != HealthUnknown
-		return c.Member.Role == RoleBalancer && c.Voter && reported && c.reportedService() == nil
+		return c.Member.Role == RoleBalancer && c.hasJoined() && reported && c.reportedService() == nil
 	})
 }
 

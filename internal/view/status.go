@@ -42,6 +42,8 @@ type Internal struct {
 	Node fsm.Member // this node
 	// LeaderID and LeaderAddress are the raft ID and the address of the leader. Both are empty if no leader is known.
 	LeaderID, LeaderAddress string
+	// HoldsAlone says that this node, the holder of a pair, has no leader, and that the cloud still names it as the holder.
+	HoldsAlone bool
 	// Awaited says what a node without a cluster waits for, if the node looks for its cluster by itself.
 	Awaited string
 	// BlockedByHolder says that this node would create the configured cluster, if another machine did not have one of the

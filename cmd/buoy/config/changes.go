@@ -94,6 +94,7 @@ func (c *Config) listSettings() []setting {
 		{"remove_after", c.RemoveAfter, appliesLive},
 		{"ports", c.Ports, appliesLive},
 		{"outside", c.Outside, appliesLive},
+		{"pair", c.Pair, appliesLive},
 		{"bridge.move_after", c.Bridge.MoveAfter, appliesLive},
 		{"bridge.client_address", c.Bridge.ClientAddress, appliesLive}, // Only `buoy bridge` uses it.
 		{"timing.heartbeat", c.Timing.Heartbeat, needsRestart},

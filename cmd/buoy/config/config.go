@@ -48,6 +48,7 @@ type Config struct {
 	RemoveAfter     time.Duration // 10 min..30 days; 0 means never
 	Ports           []uint16      // the ports that clients connect to, without duplicates
 	Outside         bool          // whether buoy probes that clients reach the balancers
+	Pair            bool          // whether two balancers give the only vote to the balancer without the address
 	Bridge          Bridge
 	Timing          Timing
 	FloatingIPs     []netip.Addr // at least one, except on a witness

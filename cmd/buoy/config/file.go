@@ -58,6 +58,7 @@ func (s *section) readConfig() *Config {
 		s.rejectValue("remove_after", "0s for never, or 10m..720h: a machine needs time to start again")
 	}
 	c.Outside = s.readBool("outside", true)
+	c.Pair = s.readBool("pair", false)
 	c.SecretFile, c.TLS = s.readAuthentication()
 	c.Socket = s.readSocketPath("socket", DefaultSocket)
 	c.HTTP = s.readHTTPAddress(c.Node)

@@ -134,7 +134,7 @@ func (p *parts) reloadConfig() (changed []string, err error) {
 	p.alerts.Replace(alerts)
 	p.node.SetPolicy(cluster.Policy{
 		Priority: next.Priority, Preempt: next.Preempt, PreemptDelay: next.PreemptDelay, RestartGrace: next.RestartGrace,
-		MoveAfter: next.Bridge.MoveAfter, Ports: next.Ports, Outside: wiring.OutsideSettings(next),
+		MoveAfter: next.Bridge.MoveAfter, Pair: next.Pair, Ports: next.Ports, Outside: wiring.OutsideSettings(next),
 	})
 	p.node.Members.SetRemoveAfter(next.RemoveAfter)
 	p.monitor.Replace(wiring.Checks(p.cfg.Checks, next.Checks, p.currentSite))

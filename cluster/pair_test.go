@@ -1,0 +1,414 @@
+package cluster
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/cluster/datadir"
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// site is what clients get at the balancers of a pair.
+type site struct {
+	w *world
+
+	mu     sync.Mutex
+	grades map[string]fsm.Grade // by node
+	rounds int
+}
+
+func (s *site) set(name string, g fsm.Grade) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.grades[name] = g
+}
+
+func (s *site) countRounds() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.rounds
+}
+
+// comparerOf returns the Comparer of a node. A holder that accepts no connection makes the round wait.
+func (s *site) comparerOf(name string) Comparer {
+	return func(ctx context.Context, _, _ netip.Addr, _ []uint16) fsm.Round {
+		holder := s.w.cloud.holder()
+		s.mu.Lock()
+		g := fsm.PortGrades{Port: 80, HTTP: true, Standby: s.grades[name], Holder: s.grades[holder]}
+		s.rounds++
+		s.mu.Unlock()
+		if g.Holder == fsm.GradeNoConnection {
+			_ = clock.Sleep(ctx, 500*time.Millisecond)
+		}
+		return fsm.Round{Ports: []fsm.PortGrades{g}, Way: fsm.ProbeFloatingIP}
+	}
+}
+
+// formPair forms a pair in which lb1 has the higher priority and the address, and lb2 has the vote.
+func (w *world) formPair() *site {
+	w.t.Helper()
+	s := &site{w: w, grades: map[string]fsm.Grade{"lb1": fsm.GradeAnswer, "lb2": fsm.GradeAnswer}}
+	for i, name := range []string{"lb1", "lb2"} {
+		w.add(name, 150-50*i, func(n *testNode) {
+			n.member.Pair, n.member.RestartGrace, n.compare = true, 10*time.Second, s.comparerOf(name)
+		})
+	}
+	w.form("lb1", "lb2")
+	w.awaitPair("lb1", "lb2", 5*time.Second)
+	time.Sleep(2 * tickInterval)
+	w.clearEvents()
+	return s
+}
+
+func inPair(t *testing.T, body func(t *testing.T, w *world, s *site)) {
+	t.Helper()
+	bubble(t, func(t *testing.T, w *world) {
+		body(t, w, w.formPair())
+		w.cloud.checkWrites(t)
+	})
+}
+
+// awaitPair waits until holder has the address, and voter leads with the only vote. They may be the same node.
+func (w *world) awaitPair(holder, voter string, within time.Duration) {
+	w.t.Helper()
+	for deadline := time.Now().Add(within); ; time.Sleep(5 * time.Millisecond) {
+		l := w.leader()
+		if l != nil && l.name == voter && len(l.replica.Voters()) == 1 && w.cloud.holder() == holder {
+			if a := l.Status().Addresses[0]; a.State == view.AddressClaimed && a.Holder == holder {
+				return
+			}
+		}
+		if time.Now().After(deadline) {
+			for _, n := range w.nodes {
+				if n.Node != nil {
+					w.t.Logf("%s: %s, voters %v", n.name, n.replica.Raft.State(), n.replica.Voters())
+				}
+			}
+			w.t.Fatalf("after %v %s has the address; want %s, and the only vote at %s", within, w.cloud.holder(), holder, voter)
+		}
+	}
+}
+
+// loseMachine switches the machine off without a word.
+func (s *site) loseMachine(name string) {
+	s.set(name, fsm.GradeNoConnection)
+	s.w.isolate(name, true)
+	s.w.nodes[name].kill()
+}
+
+func (s *site) startMachine(name string) {
+	s.set(name, fsm.GradeAnswer)
+	s.w.nodes[name].boot()
+	s.w.isolate(name, false)
+}
+
+// wantNoHooks fails the test if the role of the node has changed since the last call.
+func (w *world) wantNoHooks(name string) {
+	w.t.Helper()
+	r := &w.nodes[name].events
+	isRole := func(line string) bool { return slices.Contains([]byte(line), '>') }
+	if lines := r.take(); slices.ContainsFunc(lines, isRole) {
+		w.t.Errorf("%s reported %q", name, lines)
+	}
+}
+
+func TestPairSurvivesTheLossOfEitherMember(t *testing.T) {
+	inPair(t, func(t *testing.T, w *world, s *site) {
+		w.stays(time.Minute)
+		if n := s.countRounds(); n > 0 {
+			t.Errorf("%d comparisons at rest", n)
+		}
+		s.loseMachine("lb1")
+		w.awaitPair("lb2", "lb2", 1500*time.Millisecond)
+		time.Sleep(10 * time.Second)
+		s.startMachine("lb1")
+		w.awaitPair("lb1", "lb2", 10*time.Second)
+		time.Sleep(5 * time.Second)
+		w.clearEvents()
+		s.loseMachine("lb2")
+		w.stays(2 * time.Minute)
+		w.wantNoHooks("lb1")
+		if state := w.nodes["lb1"].statusOf("lb1").State; state != view.StateMaster {
+			t.Errorf("lb1 is %s", state)
+		}
+		s.startMachine("lb2")
+		w.awaitPair("lb1", "lb2", 5*time.Second)
+		w.stays(20 * time.Second)
+		w.wantNoHooks("lb1")
+	})
+}
+
+func TestPairPassesTheVoteAfterAFailover(t *testing.T) {
+	inPair(t, func(_ *testing.T, w *world, _ *site) {
+		for range 3 {
+			w.nodes["lb1"].fault()
+			w.awaitPair("lb2", "lb1", time.Second)
+			w.nodes["lb1"].heal()
+			w.awaitPair("lb1", "lb2", time.Second)
+			time.Sleep(fsm.FaultWindow)
+		}
+	})
+}
+
+func TestStandbyThatIsCutOffTakesOnlyWhatHelps(t *testing.T) {
+	inPair(t, func(t *testing.T, w *world, s *site) {
+		w.isolate("lb2", true)
+		w.stays(time.Minute)
+		s.set("lb2", fsm.GradeConnection) // unplugged from the servers
+		w.stays(time.Minute)
+		w.wantNoHooks("lb1")
+		s.set("lb2", fsm.GradeAnswer)
+		s.set("lb1", fsm.GradeConnection)
+		w.awaitPair("lb2", "lb2", 1500*time.Millisecond)
+		// lb1 learns from the cloud that it has lost the address.
+		time.Sleep(askAloneSlowInterval + tickInterval)
+		if state := w.nodes["lb1"].statusOf("lb1").State; state == view.StateMaster {
+			t.Errorf("lb1 is still %s", state)
+		}
+		w.wantEvents("lb1", "MASTER>FAULT…")
+		if writes := w.cloud.writes(); writes[len(writes)-1].node != "lb2" || len(writes) != 2 {
+			t.Errorf("writes: %+v", writes)
+		}
+	})
+}
+
+func TestHolderAloneWithoutTheAPI(t *testing.T) {
+	for name, c := range map[string]struct {
+		hints bool
+		want  view.MemberState
+	}{"with a hint": {true, view.StateMaster}, "without a hint": {false, view.StateBackup}} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *world) {
+				if c.hints {
+					withHints(w)
+				}
+				w.formPair().loseMachine("lb2")
+				time.Sleep(5 * time.Second)
+				w.cloud.fail("lb1", errShared)
+				time.Sleep(time.Minute)
+				if state := w.nodes["lb1"].statusOf("lb1").State; state != c.want {
+					t.Errorf("lb1 is %s, want %s", state, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestRestartsOfAPairMoveNothingAndRunNoHook(t *testing.T) {
+	inPair(t, func(t *testing.T, w *world, _ *site) {
+		before := len(w.cloud.writes())
+		for range 5 {
+			w.nodes["lb2"].restart(300 * time.Millisecond)
+			w.awaitPair("lb1", "lb2", 1500*time.Millisecond)
+		}
+		w.nodes["lb2"].kill()
+		time.Sleep(5 * time.Second)
+		w.nodes["lb2"].boot()
+		w.awaitPair("lb1", "lb2", 2*time.Second)
+		w.wantNoHooks("lb1")
+		w.nodes["lb1"].restart(time.Second)
+		time.Sleep(5 * time.Second)
+		w.awaitPair("lb1", "lb2", 0)
+		if writes := w.cloud.writes()[before:]; len(writes) > 0 {
+			t.Errorf("writes: %+v", writes)
+		}
+	})
+}
+
+func TestMemberThatStopsLeavesTheVoteBehind(t *testing.T) {
+	inPair(t, func(_ *testing.T, w *world, _ *site) {
+		w.nodes["lb2"].quit()
+		w.awaitPair("lb1", "lb1", 100*time.Millisecond)
+		w.nodes["lb2"].boot()
+		w.awaitPair("lb1", "lb2", 2*time.Second)
+		w.nodes["lb1"].quit()
+		w.awaitPair("lb2", "lb2", 100*time.Millisecond)
+	})
+}
+
+func TestPairThatStopsAtOnceKeepsTheAddress(t *testing.T) {
+	inPair(t, func(t *testing.T, w *world, _ *site) {
+		before := len(w.cloud.writes())
+		if took := w.quitAtOnce("lb1", "lb2"); took > 4*time.Second {
+			t.Errorf("the stop took %v", took)
+		}
+		w.nodes["lb1"].boot()
+		w.nodes["lb2"].boot()
+		w.awaitPair("lb1", "lb2", 5*time.Second)
+		if writes := w.cloud.writes()[before:]; len(writes) > 0 {
+			t.Errorf("writes: %+v", writes)
+		}
+	})
+}
+
+func TestStandbyThatCannotWritePassesTheVote(t *testing.T) {
+	inPair(t, func(_ *testing.T, w *world, _ *site) {
+		w.cloud.fail("lb2", errOwn)
+		w.nodes["lb1"].fault()
+		w.awaitPair("lb2", "lb1", 5*time.Second)
+		w.nodes["lb1"].heal()
+		w.awaitPair("lb1", "lb1", 5*time.Second)
+		w.quietTerm(time.Minute)
+		w.cloud.fail("lb2", nil)
+		w.awaitPair("lb1", "lb2", selfTestInterval)
+	})
+}
+
+func TestPauseAndDrainHoldWhenTheHolderOfAPairIsLost(t *testing.T) {
+	for name, forbid := range map[string]func(*world){
+		"pause": func(w *world) { w.pause() },
+		"drain": func(w *world) { w.must(w.leader().Drain(context.Background(), "lb2", 0, false)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inPair(t, func(_ *testing.T, w *world, s *site) {
+				forbid(w)
+				s.loseMachine("lb1")
+				w.stays(time.Minute)
+			})
+		})
+	}
+}
+
+func TestKeyIsSwitchedOffAndOn(t *testing.T) {
+	for _, name := range []string{"lb1", "lb2"} {
+		t.Run(name, func(t *testing.T) {
+			inPair(t, func(t *testing.T, w *world, _ *site) {
+				n := w.nodes[name]
+				policy := Policy{Priority: n.member.Priority, Preempt: true, Ports: []uint16{80}}
+				n.SetPolicy(policy)
+				w.stays(5 * time.Second)
+				w.settles("lb1", time.Second)
+				if w.voters() != 2 {
+					t.Errorf("%d voters without the key", w.voters())
+				}
+				policy.Pair = true
+				n.SetPolicy(policy)
+				w.stays(3 * time.Second)
+				w.awaitPair("lb1", "lb2", 0)
+				w.wantNoHooks("lb1")
+			})
+		})
+	}
+}
+
+// TestBothKeysAreRemovedWhileThePairIsOff is also a downgrade of both members.
+func TestBothKeysAreRemovedWhileThePairIsOff(t *testing.T) {
+	inPair(t, func(t *testing.T, w *world, _ *site) {
+		for _, n := range []*testNode{w.nodes["lb2"], w.nodes["lb1"]} {
+			n.kill()
+			n.member.Pair = false
+		}
+		w.nodes["lb1"].boot()
+		w.nodes["lb2"].boot()
+		w.stays(10 * time.Second)
+		if w.voters() != 2 {
+			t.Errorf("%d voters", w.voters())
+		}
+	})
+}
+
+func TestPairGrowsAndShrinks(t *testing.T) {
+	inPair(t, func(t *testing.T, w *world, _ *site) {
+		before := len(w.cloud.writes())
+		lb3 := w.add("lb3", 50, nil)
+		w.must(lb3.Members.Join(t.Context(), w.nodes["lb1"].member.Address, false, ignoreProgress))
+		if n := len(lb3.replica.Voters()); n != 3 {
+			t.Errorf("%d voters when the join returns", n)
+		}
+		w.settles("lb1", 3*time.Second)
+		w.must(lb3.Members.Leave(t.Context(), ignoreProgress))
+		w.awaitPair("lb1", "lb2", 3*time.Second)
+		// A repeated join of the holder changes nothing.
+		w.must(w.nodes["lb1"].Members.Join(t.Context(), w.nodes["lb2"].member.Address, false, ignoreProgress))
+		if writes := w.cloud.writes()[before:]; len(writes) > 0 {
+			t.Errorf("writes: %+v", writes)
+		}
+	})
+}
+
+func TestEitherMemberOfAPairCanLeave(t *testing.T) {
+	for leaves, stays := range map[string]string{"lb1": "lb2", "lb2": "lb1"} {
+		t.Run(leaves, func(t *testing.T) {
+			inPair(t, func(t *testing.T, w *world, _ *site) {
+				w.must(w.nodes[leaves].Members.Leave(t.Context(), ignoreProgress))
+				w.settles(stays, time.Second)
+				if members := w.nodes[stays].members(); !slices.Equal(members, []string{stays}) {
+					t.Errorf("members: %v", members)
+				}
+			})
+		})
+	}
+}
+
+// TestVoterThatReturnsAfterARecoveryWritesNothing: lb2 is a majority by itself, and finds the holder's HAProxy dead.
+func TestVoterThatReturnsAfterARecoveryWritesNothing(t *testing.T) {
+	inPair(t, func(t *testing.T, w *world, s *site) {
+		lb1 := w.nodes["lb1"]
+		s.loseMachine("lb2")
+		lb1.quit()
+		_, err := datadir.Recover(t.Context(), lb1.dir, lb1.member.Address, peersOf{lb1}.Probe)
+		w.must(err)
+		lb1.boot()
+		w.settles("lb1", 5*time.Second)
+		lb1.fault()
+		before := len(w.cloud.writes())
+		s.startMachine("lb2")
+		w.nodes["lb2"].awaitRestart(10 * time.Second)
+		if writes := w.cloud.writes()[before:]; len(writes) > 0 {
+			t.Errorf("writes: %+v", writes)
+		}
+	})
+}
+
+// survivesKillWhileTheVotePasses lets victim die after its n-th write since cause, and start again after downtime. It returns
+// false if there are fewer writes.
+func (w *world) survivesKillWhileTheVotePasses(victim string, n int, downtime time.Duration, cause func(), holder, voter string) bool {
+	k := &pendingKill{killed: make(chan struct{}), mayEnd: make(chan struct{})}
+	k.writes.Store(int64(n))
+	node := w.nodes[victim]
+	node.pendingKill.Store(k)
+	cause()
+	select {
+	case <-k.killed:
+	case <-time.After(5 * time.Second):
+		node.pendingKill.Store(nil)
+		return false
+	}
+	w.isolate(victim, true)
+	w.restart(node, k)
+	time.Sleep(downtime)
+	w.isolate(victim, false)
+	w.awaitPair(holder, voter, 15*time.Second)
+	w.cloud.checkWrites(w.t)
+	return true
+}
+
+// TestKillAfterEachWriteWhileTheVotePasses: a failover makes the vote pass from lb2 to lb1.
+func TestKillAfterEachWriteWhileTheVotePasses(t *testing.T) {
+	for _, victim := range []string{"lb1", "lb2"} {
+		for _, downtime := range []time.Duration{0, 5 * time.Second} {
+			n := 1
+			for died := true; died; n++ {
+				bubble(t, func(t *testing.T, w *world) {
+					defer func() {
+						if t.Failed() {
+							t.Logf("%s died after write %d, for %v", victim, n, downtime)
+						}
+					}()
+					died = false
+					w.formPair().set("lb1", fsm.GradeNoConnection)
+					died = w.survivesKillWhileTheVotePasses(victim, n, downtime, w.nodes["lb1"].fault, "lb2", "lb1")
+				})
+			}
+			if n < 10 {
+				t.Errorf("%s has made only %d writes", victim, n-2)
+			}
+		}
+	}
+}

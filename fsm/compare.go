@@ -1,0 +1,98 @@
+package fsm
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// winsNeeded is in how many rounds in a row the standby of a pair must serve better before it takes the address.
+	winsNeeded = 2
+	// blindSilence is how long the holder must be silent if no request shows that either member serves.
+	blindSilence = 30 * time.Second
+)
+
+// Grade is what a client gets at one port of a balancer. A higher grade is better.
+type Grade int
+
+// The grades.
+const (
+	GradeNoConnection Grade = iota
+	GradeConnection         // a connection, but no answer or one with a status of 500 or more
+	GradeAnswer             // any other answer
+)
+
+// PortGrades is what the same request gets at the standby and at the holder of a pair.
+type PortGrades struct {
+	Port uint16
+	// HTTP says that the port speaks HTTP, perhaps inside TLS. At other ports, GradeConnection is the best grade.
+	HTTP            bool
+	Standby, Holder Grade
+}
+
+// Round is one comparison of the standby of a pair with a holder that does not answer it.
+type Round struct {
+	Ports []PortGrades
+	// Way says where the requests to the holder went: ProbeFloatingIP or ProbePublicAddress. It is empty if none was sent.
+	Way ProbeKind
+	// Offline says that the standby does not reach the internet, so that the holder's grades say nothing about the holder.
+	Offline bool
+}
+
+// Comparison sums up the rounds since the holder of a pair has fallen silent. The zero value means that nothing is known.
+type Comparison struct {
+	// HolderServes and HolderFails say what the holder's clients got in the last round. Both are false if the standby cannot
+	// tell.
+	HolderServes, HolderFails bool
+
+	wins    int      // the rounds in a row in which the standby served better
+	reached []uint16 // the ports at which a request has reached the holder
+}
+
+// MoveHelps reports whether the holder's clients would be better off at the standby.
+func (c Comparison) MoveHelps() bool { return c.wins >= winsNeeded }
+
+// AddRound returns c after one more round. standby is the ID of the member that has made the round, and silence is how long the
+// holder has not answered it.
+func (c Comparison) AddRound(r Round, v View, standby string, silence time.Duration) Comparison {
+	next := Comparison{reached: slices.Clone(c.reached)}
+	if r.Offline {
+		return next
+	}
+	self, _ := v.findMember(standby)
+	var better, worse, compared bool
+	for _, g := range r.Ports {
+		if g.Holder > GradeNoConnection && !slices.Contains(next.reached, g.Port) {
+			next.reached = append(next.reached, g.Port)
+		}
+		if !slices.Contains(next.reached, g.Port) && !v.hasProbeWorked(self, r.Way, g.Port) {
+			continue // A firewall may always have kept the standby from this port.
+		}
+		compared = true
+		better = better || g.Standby > g.Holder
+		worse = worse || g.Standby < g.Holder
+		next.HolderFails = next.HolderFails || g.Holder == GradeNoConnection || g.HTTP && g.Holder < GradeAnswer
+	}
+	next.HolderServes = compared && !next.HolderFails
+	if !compared {
+		better = r.standbyAnswersEverywhere() || silence >= blindSilence && !self.Report.hasNoServer()
+	}
+	if better && !worse {
+		next.wins = c.wins + 1
+	}
+	return next
+}
+
+// hasProbeWorked reports whether probes from outside of this kind have reached this port. A member reports no probe that has
+// never worked.
+func (v View) hasProbeWorked(prober Candidate, kind ProbeKind, port uint16) bool {
+	return slices.ContainsFunc(v.Proofs, func(p Proof) bool { return p.Kind == kind && p.Port == port }) ||
+		slices.ContainsFunc(prober.outsideReport().Probes, func(p Probe) bool { return p.Kind == kind && p.Port == port })
+}
+
+// standbyAnswersEverywhere reports whether there are ports that speak HTTP, and the standby answers at all of them. One port is
+// not enough, because port 80 often only redirects, which needs no server.
+func (r Round) standbyAnswersEverywhere() bool {
+	return slices.ContainsFunc(r.Ports, func(g PortGrades) bool { return g.HTTP }) &&
+		!slices.ContainsFunc(r.Ports, func(g PortGrades) bool { return g.HTTP && g.Standby < GradeAnswer })
+}

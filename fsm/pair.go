@@ -1,0 +1,119 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+)
+
+// A pair is a cluster of two balancers in which only one member votes: the member without the address. That member is a
+// majority by itself if the holder is lost, and its own loss moves nothing. cluster/DESIGN.md has the rules.
+
+// IsPair reports whether the members are a pair.
+func (v View) IsPair() bool { return v.asksForPair() && v.PairObstacle() == "" }
+
+func (v View) asksForPair() bool {
+	return slices.ContainsFunc(v.Members, func(c Candidate) bool { return c.Member.Pair })
+}
+
+// PairObstacle returns why the members are not a pair although one of them has `pair: true`. It returns "" in a pair, and if no
+// member has that key.
+func (v View) PairObstacle() string {
+	switch {
+	case !v.asksForPair():
+		return ""
+	case v.Local:
+		return "with this provider only the machine that gets the address can move it, so that machine must lead"
+	case v.Spread:
+		return "with spread, each balancer may have an address"
+	case len(v.Members) == 1:
+		return "there is no second member"
+	case len(v.Members) > 2:
+		return fmt.Sprintf("the cluster has %d members", len(v.Members))
+	}
+	for _, c := range v.Members {
+		switch {
+		case c.Member.Role == RoleWitness:
+			return c.displayName() + " is a witness"
+		case !c.Member.Pair:
+			return c.displayName() + " does not have the key, or runs an older build"
+		}
+	}
+	return ""
+}
+
+// ExemptFromVote sets NeedsNoVote in the members of v. A holder stays exempt for the moment that it takes to get its vote back
+// when a pair ends, so that the end of a pair moves nothing.
+func ExemptFromVote(v View) {
+	voters := 0
+	for _, c := range v.Members {
+		voters += boolToInt(c.Voter)
+	}
+	pair := v.IsPair()
+	for i, c := range v.Members {
+		holds := slices.ContainsFunc(v.Addresses, func(a Address) bool { return a.Holder == c.Member.ID })
+		v.Members[i].NeedsNoVote = pair || holds && (c.Member.Pair || voters == 1)
+	}
+}
+
+// hasJoined reports whether c is a full member, and is neither still joining nor switched off.
+func (c Candidate) hasJoined() bool { return c.Voter || c.NeedsNoVote }
+
+// PairLeader is what ChooseVoter needs to know about the leader of a pair, besides the View.
+type PairLeader struct {
+	ID string
+	// Holder is the member at which the first address belongs. AtRest says that every address is where it belongs.
+	Holder string
+	AtRest bool
+	// Stops says that the daemon is about to end. Stuck says that an address waits for a write that this leader cannot make.
+	Stops, Stuck bool
+}
+
+// ChooseVoter returns the ID of the member of the pair v that should have the only vote. The leader keeps the vote unless it
+// has a reason to pass the vote, and its partner could use it.
+func ChooseVoter(v View, l PairLeader) string {
+	leader, _ := v.findMember(l.ID)
+	partner := v.PartnerOf(l.ID)
+	if !partner.Reachable || !partner.CaughtUp || !partner.canWrite() {
+		return l.ID
+	}
+	isUseless := l.Holder == l.ID || !leader.canWrite() // The vote is of no use here when the holder is lost.
+	if l.Stops || l.AtRest && isUseless || l.Stuck && !v.CutOff(partner.Member.ID) {
+		return partner.Member.ID
+	}
+	return l.ID
+}
+
+// PartnerOf returns the other member of a pair.
+func (v View) PartnerOf(id string) Candidate {
+	for _, c := range v.Members {
+		if c.Member.ID != id {
+			return c
+		}
+	}
+	return Candidate{}
+}
+
+// VoteStep is the next step that passes the vote of a pair.
+type VoteStep int
+
+// The steps. The vote passes by VoteGive and VoteHandOver at the leader, and VoteTake at the next leader.
+const (
+	VoteKeep     VoteStep = iota // only the leader votes, as it should
+	VoteGive                     // give the partner a vote
+	VoteHandOver                 // ask the partner to lead
+	VoteTake                     // take the partner's vote
+)
+
+// NextVoteStep returns what the leader of a pair does next. passes says that the partner should have the vote. No step takes the
+// leader's own vote: if both members did that in turn, each could end with a log in which only the other member votes.
+func NextVoteStep(passes, partnerVotes bool) VoteStep {
+	switch {
+	case passes && partnerVotes:
+		return VoteHandOver
+	case passes:
+		return VoteGive
+	case partnerVotes:
+		return VoteTake
+	}
+	return VoteKeep
+}
