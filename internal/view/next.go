@@ -29,7 +29,7 @@ func (s Status) findSuccessor() *Successor {
 	switch {
 	case s.Paused != nil:
 		why += "; not before \"buoy resume\""
-	case s.Raft.Tolerates == 0:
+	case s.Raft.Tolerates == 0 && !s.Pair:
 		why += fmt.Sprintf("; none if the daemon of %s dies: no majority would be left", s.Raft.Leader)
 	}
 	return &Successor{ID: first.ID, Reason: why}

@@ -19,6 +19,8 @@ type Status struct {
 	Raft      Raft      `json:"raft"`
 	Members   []Member  `json:"members"` // by name
 	Addresses []Address `json:"floating_ips"`
+	// Pair says that the members are a pair, in which only the member without the address votes. It is missing otherwise.
+	Pair bool `json:"pair,omitempty"`
 	// Backends is missing without a leader, in older builds, and if no balancer reports what clients use.
 	Backends *BackendTable `json:"backends,omitempty"`
 	// Next is the member that would take over the address if its holder failed now; null if there is none.
