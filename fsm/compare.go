@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -25,9 +26,11 @@ const (
 // PortGrades is what the same request gets at the standby and at the holder of a pair.
 type PortGrades struct {
 	Port uint16
-	// HTTP says that the port speaks HTTP, perhaps inside TLS. At other ports, GradeConnection is the best grade.
+	// HTTP says that the port speaks HTTP, perhaps inside TLS. At other ports, only a TLS handshake is an answer.
 	HTTP            bool
 	Standby, Holder Grade
+	// HolderRefuses says that the holder has refused the connection, so its machine runs.
+	HolderRefuses bool
 }
 
 // Round is one comparison of the standby of a pair with a holder that does not answer it.
@@ -68,10 +71,13 @@ func (c Comparison) AddRound(r Round, v View, standby string, silence time.Durat
 		if !slices.Contains(next.reached, g.Port) && !v.hasProbeWorked(self, r.Way, g.Port) {
 			continue // A firewall may always have kept the standby from this port.
 		}
+		if g.HolderRefuses && !slices.Contains(next.reached, g.Port) && v.isClosedAtHolder(standby, r.Way, g.Port) {
+			continue // The holder has refused there while it served, as it does if HAProxy binds only the floating IP.
+		}
 		compared = true
 		better = better || g.Standby > g.Holder
 		worse = worse || g.Standby < g.Holder
-		next.HolderFails = next.HolderFails || g.Holder == GradeNoConnection || g.HTTP && g.Holder < GradeAnswer
+		next.HolderFails = next.HolderFails || g.Holder < max(g.Standby, GradeConnection) || g.HTTP && g.Holder < GradeAnswer
 	}
 	next.HolderServes = compared && !next.HolderFails
 	if !compared {
@@ -88,6 +94,18 @@ func (c Comparison) AddRound(r Round, v View, standby string, silence time.Durat
 func (v View) hasProbeWorked(prober Candidate, kind ProbeKind, port uint16) bool {
 	return slices.ContainsFunc(v.Proofs, func(p Proof) bool { return p.Kind == kind && p.Port == port }) ||
 		slices.ContainsFunc(prober.outsideReport().Probes, func(p Probe) bool { return p.Kind == kind && p.Port == port })
+}
+
+// isClosedAtHolder reports whether the other member of the pair has said that it does not listen at this port of the address to
+// which requests go on this way. Probes count a refusal there as an answer, so they have worked although no request can.
+func (v View) isClosedAtHolder(standby string, way ProbeKind, port uint16) bool {
+	return slices.ContainsFunc(v.Members, func(c Candidate) bool {
+		report := c.outsideReport()
+		return c.Member.ID != standby && slices.ContainsFunc(report.Closed, func(at netip.AddrPort) bool {
+			isFloating := slices.ContainsFunc(v.Addresses, func(a Address) bool { return a.IP == at.Addr() })
+			return at.Port() == port && isFloating == (way == ProbeFloatingIP)
+		})
+	})
 }
 
 // standbyAnswersEverywhere reports whether there are ports that speak HTTP, and the standby answers at all of them. One port is

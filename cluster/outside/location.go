@@ -27,9 +27,15 @@ type Location struct {
 }
 
 // apiAddressesFor returns the addresses of the API in the family of ip, as far as they are worth a probe.
-func (w *Watcher) apiAddressesFor(ip netip.Addr) (api []netip.AddrPort) {
-	for _, at := range w.location.Load().API {
-		if at.Addr().Is4() == ip.Is4() && w.crossesInternet(at.Addr()) {
+func (w *Watcher) apiAddressesFor(ip netip.Addr) []netip.AddrPort {
+	return w.location.Load().selectAPIAddresses(ip, w.isPublicAddressReplaced())
+}
+
+// selectAPIAddresses returns the addresses of the API in the family of ip. If the cloud replaces public addresses, it leaves out
+// those of the private network.
+func (l *Location) selectAPIAddresses(ip netip.Addr, publicReplaced bool) (api []netip.AddrPort) {
+	for _, at := range l.API {
+		if at.Addr().Is4() == ip.Is4() && (!publicReplaced || isPublic(at.Addr())) {
 			api = append(api, at)
 		}
 	}
@@ -43,21 +49,35 @@ func (w *Watcher) runLocationUpdates(ctx context.Context) {
 		if w.settings.Load().Enabled {
 			w.updateLocation(ctx)
 		}
-		interval := locateInterval
-		if len(w.location.Load().LocalAddrs) == 0 {
-			interval = locateRetryInterval
-		}
-		if clock.Sleep(ctx, interval) != nil {
+		if clock.Sleep(ctx, w.location.Load().chooseInterval()) != nil {
 			return
 		}
 	}
 }
 
-// updateLocation fetches the Location. If a part is missing, the previous value of that part stays in use.
+// chooseInterval returns the time until the Location is fetched again.
+func (l *Location) chooseInterval() time.Duration {
+	if len(l.LocalAddrs) == 0 {
+		return locateRetryInterval
+	}
+	return locateInterval
+}
+
+// updateLocation fetches and stores the Location.
 func (w *Watcher) updateLocation(ctx context.Context) {
+	last := w.location.Load()
+	next := fetchLocation(ctx, w.locate, last)
+	w.location.Store(next)
+	if len(last.LocalAddrs) == 0 && len(next.LocalAddrs) > 0 {
+		w.LogChanged() // The other members wait for this machine's address.
+	}
+}
+
+// fetchLocation returns what locate finds. If a part is missing, that part of last stays in use.
+func fetchLocation(ctx context.Context, locate func(context.Context) Location, last *Location) *Location {
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
-	next, last := w.locate(ctx), w.location.Load()
+	next := locate(ctx)
 	if len(next.LocalAddrs) == 0 {
 		next.LocalAddrs = last.LocalAddrs
 	}
@@ -67,8 +87,5 @@ func (w *Watcher) updateLocation(ctx context.Context) {
 	if len(next.API) == 0 {
 		next.API = last.API
 	}
-	w.location.Store(&next)
-	if len(last.LocalAddrs) == 0 && len(next.LocalAddrs) > 0 {
-		w.LogChanged() // The other members wait for this machine's address.
-	}
+	return &next
 }

@@ -97,7 +97,11 @@ func (w *Watcher) mayBeReleased(id string, public netip.Addr, now time.Time) boo
 // the cloud translates that address, machines of the private network, such as a VPC endpoint, use the same local address as
 // clients, and say nothing about clients.
 func (w *Watcher) crossesInternet(peer netip.Addr) bool {
-	return !w.isPublicAddressReplaced() || peer.IsGlobalUnicast() && !peer.IsPrivate() && !sharedAddressSpace.Contains(peer)
+	return !w.isPublicAddressReplaced() || isPublic(peer)
+}
+
+func isPublic(ip netip.Addr) bool {
+	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !sharedAddressSpace.Contains(ip)
 }
 
 // localAddrBehind returns the address on this machine that stands for its public address. The result is the zero Addr while

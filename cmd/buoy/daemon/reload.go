@@ -141,6 +141,9 @@ func (p *parts) reloadConfig() (changed []string, err error) {
 	// Overwrite the configuration in place, so that Run uses the new values when it starts the parts again.
 	*p.cfg = *next
 	p.current.Store(next)
+	if p.comparer != nil {
+		p.comparer.ConfigChanged()
+	}
 	return changed, nil
 }
 

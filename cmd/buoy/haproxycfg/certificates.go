@@ -56,6 +56,16 @@ func (r *Running) PassesOn(at netip.AddrPort) (passes, decrypts bool) {
 	return passes, decrypts
 }
 
+// ServesHTTPAt reports whether HAProxy itself reads HTTP/1 at this address and, if so, whether a TLS handshake and a header of
+// the PROXY protocol come first.
+func (r *Running) ServesHTTPAt(at netip.AddrPort) (serves, decrypts, acceptsProxy bool) {
+	binds := parseFile(r.content, r.env).findBinds(at.Addr(), int(at.Port()))
+	if len(binds) == 0 || binds[0].section.findSetting("mode") != "http" || binds[0].hasOption("proto") {
+		return false, false, false
+	}
+	return true, binds[0].hasOption("ssl"), binds[0].hasOption("accept-proxy")
+}
+
 // readCertificateNames returns the host names of the first certificate in a PEM file. It decodes no private key.
 func readCertificateNames(file string) []string {
 	text, _ := textfile.Read(file, textfile.MaxCertificate)

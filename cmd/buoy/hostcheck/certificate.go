@@ -173,7 +173,7 @@ func collectServerNames(ctx context.Context, c *config.Config, named map[string]
 	default:
 		names = FindSiteNames(ctx, c, false)
 	}
-	for _, site := range listCheckedSites(c) {
+	for _, site := range wiring.ListCheckedSites(c) {
 		if site != "" || len(shown) == 0 {
 			names[site] = ""
 		}
@@ -195,28 +195,6 @@ func FindSiteNames(ctx context.Context, c *config.Config, read bool) map[string]
 				maps.Copy(names, haproxy.FindSiteNames(read))
 			}
 		}
-	}
-	return names
-}
-
-// listCheckedSites returns the names of the sites that the health checks request. If they request no site by name, it
-// returns the single name "", which stands for the default certificate.
-func listCheckedSites(c *config.Config) (names []string) {
-	add := func(name string) {
-		if _, err := netip.ParseAddr(name); err != nil && strings.Contains(name, ".") {
-			names = append(names, name)
-		}
-	}
-	for _, check := range c.Checks {
-		if check.HAProxy != nil {
-			add(check.HAProxy.Request.ServerName)
-		}
-		if check.HTTP != nil {
-			add(check.HTTP.Request.ServerName)
-		}
-	}
-	if names == nil {
-		return []string{""}
 	}
 	return names
 }

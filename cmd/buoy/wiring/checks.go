@@ -1,8 +1,10 @@
 package wiring
 
 import (
+	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/healthcheck"
@@ -50,4 +52,26 @@ func Checker(c config.Check, site func() healthcheck.Site) healthcheck.Checker {
 	default:
 		return healthcheck.NewCommand(c.Command.Command)
 	}
+}
+
+// ListCheckedSites returns the names of the sites that the health checks request. If they request no site by name, it
+// returns the single name "", which stands for the default certificate.
+func ListCheckedSites(c *config.Config) (names []string) {
+	add := func(name string) {
+		if _, err := netip.ParseAddr(name); err != nil && strings.Contains(name, ".") {
+			names = append(names, name)
+		}
+	}
+	for _, check := range c.Checks {
+		if check.HAProxy != nil {
+			add(check.HAProxy.Request.ServerName)
+		}
+		if check.HTTP != nil {
+			add(check.HTTP.Request.ServerName)
+		}
+	}
+	if names == nil {
+		return []string{""}
+	}
+	return names
 }

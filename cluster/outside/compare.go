@@ -1,0 +1,141 @@
+package outside
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/network"
+)
+
+// limits are the times of a round. Tests change them.
+type limits struct {
+	round  time.Duration // for the whole round
+	own    time.Duration // for a request to the own balancer
+	margin time.Duration // how much longer than the own balancer the holder may take
+	// apiDelay is how long the holder has to accept a connection before the API is tried as well. It is shorter than margin, so
+	// that the API has answered when the holder's time is over.
+	apiDelay time.Duration
+}
+
+var defaultLimits = limits{round: 3 * time.Second, own: 2 * time.Second, margin: 500 * time.Millisecond, apiDelay: 150 * time.Millisecond}
+
+// CompareOptions describe the balancer on which a Comparer runs.
+type CompareOptions struct {
+	// Private is the member's address. The own balancer is asked there if the machine lacks the address at which clients arrive.
+	Private netip.Addr
+	// Locate is as in Options. If it is nil, nothing outside this machine is contacted.
+	Locate func(context.Context) Location
+	// PublicReplaced says that a floating IP replaces the machine's public address: see replaced.go.
+	PublicReplaced bool
+	// Enabled returns the key `pair`.
+	Enabled func() bool
+	// Site returns the name of a site that the balancer serves, or "".
+	Site func() string
+	// Protocol returns what the configuration says about an address of the own balancer. It is called concurrently.
+	Protocol func(at netip.AddrPort) (p Protocol, known bool)
+}
+
+// Comparer sends the same requests to the own balancer and to the silent holder of a pair. It is safe for concurrent use, and
+// shares nothing with the Watcher, which may be switched off.
+type Comparer struct {
+	options  CompareOptions
+	limits   limits
+	route    func(from, to netip.Addr) (network.Route, error)
+	detector protocolDetector
+
+	location atomic.Pointer[Location]
+	changed  chan struct{} // signals that the configuration has changed
+	hadRoute sync.Map      // has each floating IP to whose clients this machine has had a route
+}
+
+// NewComparer returns a Comparer. It learns this machine's addresses only while Run runs.
+func NewComparer(o CompareOptions) *Comparer {
+	c := &Comparer{options: o, limits: defaultLimits, route: lookupRoute, changed: make(chan struct{}, 1)}
+	c.detector.timeout = detectTimeout
+	c.location.Store(&Location{})
+	return c
+}
+
+// Compare makes one round for the floating IP ip. public is the holder's own public address, or the zero Addr.
+func (c *Comparer) Compare(ctx context.Context, ip, public netip.Addr, ports []uint16) fsm.Round {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithTimeout(ctx, c.limits.round)
+	defer cancel()
+	own := c.chooseOwnAddress(ip)
+	holder, way := c.chooseHolderAddress(ip, public)
+	round := fsm.Round{Way: way, Ports: make([]fsm.PortGrades, len(ports))}
+
+	// A connection to the holder shows that this machine is online, and ends the test of the API.
+	apiCtx, stopAPITest := context.WithCancel(ctx)
+	defer stopAPITest()
+	apiFails := make(chan bool, 1)
+	wg.Go(func() { apiFails <- c.detectAPIFailure(apiCtx, ip) })
+
+	routeLacked := c.detectMissingRoute(ip, holder)
+	site := c.options.Site()
+	var requests sync.WaitGroup
+	for i, port := range ports {
+		requests.Go(func() {
+			at := netip.AddrPortFrom(own, port)
+			protocol, known := c.options.Protocol(at)
+			if !known {
+				protocol = c.detector.findProtocol(ctx, at, site)
+			}
+			round.Ports[i] = c.comparePort(ctx, request{protocol, site, ip}, at, holder, stopAPITest)
+		})
+	}
+	requests.Wait()
+	reached := slices.ContainsFunc(round.Ports, func(g fsm.PortGrades) bool { return g.Holder > fsm.GradeNoConnection })
+	round.Offline = routeLacked || c.detectMissingRoute(ip, holder) || !reached && <-apiFails
+	return round
+}
+
+// comparePort sends r to the own balancer and to the same port of holder, which may be the zero Addr. It calls reached when the
+// holder accepts the connection.
+func (c *Comparer) comparePort(ctx context.Context, r request, own netip.AddrPort, holder netip.Addr, reached func()) fsm.PortGrades {
+	g := fsm.PortGrades{Port: own.Port(), HTTP: r.HTTP}
+	holderCtx, stopHolder := context.WithCancel(ctx)
+	defer stopHolder()
+	var wg sync.WaitGroup
+	if holder.IsValid() {
+		wg.Go(func() { g.Holder, g.HolderRefuses = r.send(holderCtx, netip.AddrPortFrom(holder, own.Port()), reached) })
+	}
+	ownCtx, cancel := context.WithTimeout(ctx, c.limits.own)
+	defer cancel()
+	g.Standby, _ = r.send(ownCtx, own, func() {})
+	defer time.AfterFunc(c.limits.margin, stopHolder).Stop()
+	wg.Wait()
+	return g
+}
+
+// chooseOwnAddress returns the address at which the clients of ip would arrive at this machine. If that is not known, or only
+// the holder has it, the member's address is the next best.
+func (c *Comparer) chooseOwnAddress(ip netip.Addr) netip.Addr {
+	local, known := c.location.Load().LocalAddrs[ip]
+	if !known {
+		local = ip
+	}
+	if c.options.Locate != nil && c.isLocal(local) {
+		return local
+	}
+	return c.options.Private
+}
+
+// chooseHolderAddress returns where the holder of ip is reached from outside, or zero values if there is no way.
+func (c *Comparer) chooseHolderAddress(ip, public netip.Addr) (netip.Addr, fsm.ProbeKind) {
+	switch {
+	case c.options.Locate == nil:
+		return netip.Addr{}, ""
+	case !c.isLocal(ip): // A machine that carries the address would answer itself.
+		return ip, fsm.ProbeFloatingIP
+	case public.IsValid() && !c.isLocal(public):
+		return public, fsm.ProbePublicAddress
+	}
+	return netip.Addr{}, ""
+}

@@ -1,0 +1,99 @@
+package outside
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+const (
+	// detectTimeout is how long the own balancer has to show which protocol a port speaks.
+	detectTimeout = 300 * time.Millisecond
+	// detectInterval is how long a detected protocol is used.
+	detectInterval = 30 * time.Second
+)
+
+// errOtherProtocol means that a port has answered with neither HTTP nor TLS.
+var errOtherProtocol = errors.New("neither HTTP nor TLS")
+
+// usualProtocols apply to a port that accepts connections and then says nothing, as in TCP mode while the servers are down.
+var usualProtocols = map[uint16]Protocol{80: {HTTP: true}, 443: {TLS: true, HTTP: true}}
+
+// protocolDetector finds out what the ports of the own balancer speak. It is safe for concurrent use.
+type protocolDetector struct {
+	timeout time.Duration
+	results sync.Map // a detectedProtocol for each netip.AddrPort
+}
+
+type detectedProtocol struct {
+	Protocol
+	at time.Time
+	// final says that the port is never tested again. MySQL counts connections without a login, however rare they are.
+	final bool
+}
+
+// findProtocol returns the protocol at an address of the own balancer. It tests the port unless it has a recent result.
+func (d *protocolDetector) findProtocol(ctx context.Context, at netip.AddrPort, site string) Protocol {
+	stored, _ := d.results.Load(at)
+	if last, ok := stored.(detectedProtocol); ok && (last.final || time.Since(last.at) < detectInterval) {
+		return last.Protocol
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	result := detectedProtocol{Protocol: usualProtocols[at.Port()], at: time.Now()}
+	for _, header := range []bool{false, true} {
+		found, connected, err := detectProtocol(ctx, at, site, header)
+		if !connected && !header {
+			return Protocol{} // The port is closed, and may be open in the next round.
+		}
+		result.final = errors.Is(err, errOtherProtocol)
+		if err == nil || result.final {
+			result.Protocol = found
+			break
+		}
+	}
+	d.results.Store(at, result)
+	return result.Protocol
+}
+
+// detectProtocol begins a TLS handshake, after a PROXY header if header is set, and tells the protocol from the reaction. A
+// balancer rejects what is not HTTP by itself, so the result does not depend on its servers.
+func detectProtocol(ctx context.Context, at netip.AddrPort, site string, header bool) (p Protocol, connected bool, err error) {
+	conn, err := dial(ctx, at)
+	if err != nil {
+		return Protocol{}, false, err
+	}
+	defer conn.Close()
+	defer interruptWith(ctx, conn)()
+	p = Protocol{ProxyHeader: header, TLS: true}
+	stream, err := request{Protocol: p, site: site}.openStream(conn)
+	record, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	switch {
+	case notTLS && beginsLikeHTTP(record.RecordHeader):
+		return Protocol{ProxyHeader: header, HTTP: true}, true, nil
+	case notTLS:
+		return Protocol{}, true, errOtherProtocol
+	case err == nil:
+		p.HTTP = detectHTTP(stream, usualProtocols[at.Port()].HTTP)
+	case !isAlert(err):
+		return Protocol{}, true, err
+	}
+	return p, true, nil
+}
+
+// detectHTTP sends a line that is no request, and reports whether the complaint is in HTTP. Without an answer it returns usual.
+func detectHTTP(stream io.ReadWriter, usual bool) bool {
+	_, _ = io.WriteString(stream, "buoy\r\n\r\n") // After an error, the read fails too.
+	var first [5]byte
+	if _, err := io.ReadFull(stream, first[:]); err != nil {
+		return usual
+	}
+	return beginsLikeHTTP(first)
+}
+
+// beginsLikeHTTP reports whether these bytes begin a status line, or an error page that a server sends without a header.
+func beginsLikeHTTP(first [5]byte) bool { return string(first[:]) == "HTTP/" || first[0] == '<' }

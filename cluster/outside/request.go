@@ -1,0 +1,131 @@
+package outside
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"syscall"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/network"
+)
+
+// maxAnswer is how many bytes of an answer are read.
+const maxAnswer = 64 << 10
+
+// localProxyHeader is the header of the PROXY protocol, version 2, for a connection that is not relayed.
+const localProxyHeader = "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"
+
+// Protocol is what clients speak at a port. With the zero value, a request is only a connection.
+type Protocol struct {
+	ProxyHeader bool // a connection begins with a header of the PROXY protocol
+	TLS         bool
+	HTTP        bool
+}
+
+// request is what both balancers of a pair get at one port.
+type request struct {
+	Protocol
+	site string     // the name of the site, or ""
+	ip   netip.Addr // the floating IP, which stands for the site if that has no name
+}
+
+// send sends the request to the balancer at the address to, and grades what comes back. It calls connected as soon as there is a
+// connection.
+func (r request) send(ctx context.Context, to netip.AddrPort, connected func()) (grade fsm.Grade, refused bool) {
+	var conn net.Conn
+	var err error
+	if r.TLS || r.HTTP {
+		conn, err = dial(ctx, to)
+	} else {
+		// This connection never reaches the balancer's program. A server such as MySQL would block a source that does not log in.
+		err = network.Connect(ctx, to.String())
+	}
+	if err != nil && !errors.Is(err, syscall.ECONNRESET) { // A reset comes from a rule that rejects an accepted connection.
+		return fsm.GradeNoConnection, errors.Is(err, syscall.ECONNREFUSED)
+	}
+	connected()
+	if conn == nil {
+		return fsm.GradeConnection, false
+	}
+	defer conn.Close()
+	defer interruptWith(ctx, conn)()
+	if err := r.exchange(conn); err != nil && !isAlert(err) {
+		return fsm.GradeConnection, false
+	}
+	return fsm.GradeAnswer, false
+}
+
+// exchange sends the request on conn. It returns an error if there is no answer, or one with a status of 500 or more.
+func (r request) exchange(conn net.Conn) error {
+	stream, err := r.openStream(conn)
+	if err != nil || !r.HTTP {
+		return err
+	}
+	_, err = fmt.Fprintf(stream, "HEAD / HTTP/1.1\r\nHost: %s\r\nUser-Agent: buoy-pair\r\nConnection: close\r\n\r\n", r.formatHost())
+	if err != nil {
+		return err
+	}
+	answer := bufio.NewReader(io.LimitReader(stream, maxAnswer))
+	for {
+		resp, err := http.ReadResponse(answer, &http.Request{Method: http.MethodHead})
+		if err != nil {
+			return err
+		}
+		resp.Body.Close()
+		switch {
+		case resp.StatusCode >= http.StatusInternalServerError:
+			return fmt.Errorf("status %d", resp.StatusCode)
+		case resp.StatusCode >= http.StatusOK: // HAProxy sends an early hint without a server.
+			return nil
+		}
+	}
+}
+
+// openStream sends the PROXY header and makes the TLS handshake, as far as the protocol has them.
+func (r request) openStream(conn net.Conn) (io.ReadWriter, error) {
+	if r.ProxyHeader {
+		if _, err := io.WriteString(conn, localProxyHeader); err != nil {
+			return nil, err
+		}
+	}
+	if !r.TLS {
+		return conn, nil
+	}
+	// The certificate is not verified: nothing secret is sent, and a host check watches the certificates.
+	secure := tls.Client(conn, &tls.Config{ServerName: r.site, InsecureSkipVerify: true})
+	return secure, secure.Handshake()
+}
+
+// formatHost returns the Host header. It does not depend on where the request goes, so that both balancers apply the same rules.
+func (r request) formatHost() string {
+	switch {
+	case r.site != "":
+		return r.site
+	case r.ip.Is6():
+		return "[" + r.ip.String() + "]"
+	}
+	return r.ip.String()
+}
+
+func dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	return (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", to.String())
+}
+
+// interruptWith makes reads and writes on conn fail when ctx ends. The caller must call stop.
+func interruptWith(ctx context.Context, conn net.Conn) (stop func() bool) {
+	return context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+}
+
+// isAlert reports whether the server has sent a TLS alert, as it does to demand a client certificate. That is an answer.
+func isAlert(err error) bool {
+	opErr, ok := errors.AsType[*net.OpError](err)
+	return ok && opErr.Op == "remote error"
+}
