@@ -33,6 +33,8 @@ peers: []                           # such as [10.114.0.2, 10.114.0.3, 10.114.0.
 bootstrap_expect: 0
 remove_after: 0s                    # 10m..720h: remove members that have not answered for that long;
                                     # for autoscaling groups. 0s: never. With peers, they join again
+pair: false                         # true on both of two balancers in a cloud: only the standby votes,
+                                    # so that it can take over alone. Its limits: docs/pair.md
 
 # As in VRRP: the healthy member of the highest priority holds the address.
 priority: 100                       # 1..254; 255 = the owner: always takes over, ignores weights

@@ -1,5 +1,5 @@
-# Two balancers and a witness: this is the balancer lb2. Two members alone could not tell a
-# dead neighbour from a cut cable; the third vote decides.
+# Two balancers and a witness: this is the balancer lb2. If one balancer does not hear the
+# other, the third vote decides. For two machines alone, see ../pair.
 cluster: web
 node:
   id: lb2

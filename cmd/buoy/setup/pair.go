@@ -1,0 +1,127 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// pairTimeout is how long setup waits for the members to become a pair. It is short, because the other member may not have the
+// key yet.
+const pairTimeout = 3 * time.Second
+
+// Reasons why a pair cannot work.
+const (
+	obstacleWitness    = "this machine is a witness, and a pair is two balancers"
+	obstacleOwnNetwork = "on your own network, only the leader can have the address"
+)
+
+// refusePair returns the error for an obstacle, or nil if obstacle is "".
+func refusePair(obstacle string) error {
+	if obstacle == "" {
+		return nil
+	}
+	return remedy.Add(fmt.Errorf("a pair cannot work here: %s; nothing was changed", obstacle), "use three members, and leave out --pair")
+}
+
+// findPairObstacle returns why a machine with this configuration cannot be in a pair, or "" if it can. members are the members of
+// its cluster, if it has a cluster.
+func findPairObstacle(c *config.Config, members []view.Member) string {
+	witness := slices.IndexFunc(members, func(m view.Member) bool { return m.Role == fsm.RoleWitness })
+	switch {
+	case c.Node.Role == config.RoleWitness:
+		return obstacleWitness
+	case c.Provider.Layer2 != nil:
+		return obstacleOwnNetwork
+	case c.Provider.Cloud == nil:
+		return "with the provider command, only the leader can have the address"
+	case c.Spread:
+		return "with spread, each balancer may have an address"
+	case len(members) > 2:
+		return fmt.Sprintf("the cluster has %d members", len(members))
+	case len(members) == 0 && c.BootstrapExpect > 2:
+		return fmt.Sprintf("bootstrap_expect asks for %d members", c.BootstrapExpect)
+	case witness >= 0:
+		return members[witness].ID + " is a witness, and a pair is two balancers"
+	}
+	return ""
+}
+
+// printPairLimits prints what a pair gives up.
+func (s *Setup) printPairLimits() {
+	s.printText(`
+What a pair gives up (all of it: /usr/share/doc/buoy/docs/pair.md):
+  - While the standby is down, nothing can move the address, or move it back.
+  - If both fail and the wrong one returns, the site may need "buoy recover".
+  - A lost holder costs 2 s, not 0.2 s, and a cut can cause one needless move.
+`)
+}
+
+// planPairKey returns the text of the existing buoy.yaml with `pair: true`, and prints the change. It returns "" if the file has
+// that key already.
+func (s *Setup) planPairKey(m *facts) (string, error) {
+	var members []view.Member
+	if m.status != nil {
+		members = m.status.Members
+	}
+	if err := refusePair(findPairObstacle(m.config, members)); err != nil {
+		return "", err
+	}
+	if m.config.Pair {
+		s.printText("%s has pair: true.", s.Config)
+		return "", nil
+	}
+	s.printPairLimits()
+	edited, err := m.config.AddPair()
+	if manualReason := cmp.Or(s.checkConfigIsEditable(m.config), err); manualReason != nil {
+		s.printText("buoy does not change %s: %v.\nSet this value:\n\n    pair: true\n\nThen run:\n\n    sudo buoy reload", s.Config, manualReason)
+		return "", errNothingChanged
+	}
+	s.printText("%s needs:\n\n%s", s.Config, diffLines(m.config.Source, edited))
+	return edited, nil
+}
+
+// pairMember gives a machine that is a member already the key, and prints what is left to do.
+func (s *Setup) pairMember(ctx context.Context, m *facts) error {
+	if err := s.checkSameCluster(ctx, m); err != nil {
+		return err
+	}
+	edited, err := s.planPairKey(m)
+	switch {
+	case err != nil || s.Print:
+		return err
+	case edited != "":
+		if err := s.confirmOrStop(ctx, "Change this and reload buoy?", true); err != nil {
+			return err
+		}
+		if err := s.replaceConfig(ctx, m, edited); err != nil {
+			return err
+		}
+	case !m.status.Pair: // The daemon may not have read the key yet.
+		if _, err := s.Client().Reload(ctx); err != nil {
+			return fmt.Errorf("reload the daemon: %w", err)
+		}
+	}
+	status, err := s.awaitPair(ctx)
+	if err != nil {
+		return err
+	}
+	return s.printNextSteps(ctx, m, status)
+}
+
+// awaitPair returns the daemon's status. If this machine has the key and one other member, it first gives the two a moment to
+// become a pair.
+func (s *Setup) awaitPair(ctx context.Context) (view.Status, error) {
+	if c, err := config.Load(s.Config); err == nil && c.Pair {
+		isDecided := func(v view.Status) bool { return v.Pair || len(v.Members) != 2 }
+		_ = s.awaitStatus(ctx, pairTimeout, "waiting for the other member", isDecided) // printNextSteps says what is missing.
+	}
+	return s.Client().Status(ctx)
+}
