@@ -21,6 +21,8 @@ type Options struct {
 	Instance string
 	// Address returns this host's address on an interface. It is nil when converting for another host.
 	Address func(iface string) netip.Addr
+	// NoPair leaves out `pair: true`, which is otherwise offered for one peer in a cloud.
+	NoPair bool
 }
 
 // Result is a configuration for buoy.
@@ -82,6 +84,8 @@ type conversion struct {
 	movedIPs         []netip.Addr // the addresses that a program moves
 	replacedPrograms []position   // the programs that the provider replaces
 	usesLayer2       bool
+	usesCloud        bool
+	usesSpread       bool
 }
 
 // writeConfig writes all sections of buoy.yaml, with a blank line between groups of related keys.
@@ -160,7 +164,7 @@ func (c *conversion) writeNode() {
 	}
 }
 
-// writePeers writes the other members. Most keepalived pairs have one member too few for buoy.
+// writePeers writes the other members. Two members need a third or, in a cloud, the key pair.
 func (c *conversion) writePeers() {
 	var peers []string
 	for _, n := range listInnerLines(c.readAll("unicast_peer")) {
@@ -171,16 +175,20 @@ func (c *conversion) writePeers() {
 			}
 		}
 	}
-	todo := ""
+	todo, offersPair := "", len(peers) == 1 && !c.NoPair && c.allowsPair()
 	switch {
 	case len(peers) == 0:
 		todo = "TODO: the other members (buoy has no multicast): two more, one may be a witness"
+	case offersPair: // The TODO stands beside that key.
 	case len(peers) == 1:
 		todo = "TODO: add a third member, such as a witness: two do not survive the loss of one"
 	case !c.memberIPs[0].IsValid():
 		todo = "TODO: this node's own address does not belong here"
 	}
 	c.writeKey(0, "peers: ["+strings.Join(peers, ", ")+"]", "%s", todo)
+	if offersPair {
+		c.writeKey(0, "pair: true", "TODO: keep this on both, or better add a third member. A pair has limits: /usr/share/doc/buoy/docs/pair.md")
+	}
 	for _, member := range c.members[1:] {
 		for _, n := range listInnerLines(member.readAll("unicast_peer")) {
 			for _, a := range c.readIPs(n) {
@@ -190,6 +198,15 @@ func (c *conversion) writePeers() {
 			}
 		}
 	}
+}
+
+// allowsPair reports whether the provider is a cloud, and one balancer has all addresses. These keys come later in the file, so
+// it writes them into a copy of the conversion.
+func (c *conversion) allowsPair() bool {
+	trial := *c
+	trial.writer, trial.missing = writer{}, nil
+	trial.writeIPsAndProvider()
+	return trial.usesCloud && !trial.usesSpread
 }
 
 // readPriority returns the priority that keepalived uses.

@@ -95,6 +95,19 @@ func TestCorpus(t *testing.T) {
 	}
 }
 
+// TestNoPair: setup converts without the offer, and then nothing chooses a pair for the operator.
+func TestNoPair(t *testing.T) {
+	for _, noPair := range []bool{false, true} {
+		r, err := Convert("testdata/hetzner.conf", Options{Host: "lb1", NoPair: noPair})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(r.YAML, "\npair: true\n") == noPair {
+			t.Errorf("NoPair is %v:\n%s", noPair, r.YAML)
+		}
+	}
+}
+
 func golden(t *testing.T, file, got string) {
 	t.Helper()
 	if *update {

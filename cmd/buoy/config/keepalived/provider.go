@@ -146,8 +146,10 @@ func (c *conversion) writeSpread(ips []netip.Addr, api string) {
 	}
 	switch cloud := clouds.Of(api); {
 	case c.prioritiesDiffer && len(ips) > 1:
+		c.usesSpread = true
 		c.writeKey(0, "spread: true", "as with the priorities of %s; which balancer gets which address may differ", joinUnits(c.mergedUnits, unit.name))
 	case cloud.MaxPerInstance == 1 && max(v4, len(ips)-v4) > 1:
+		c.usesSpread = true
 		c.writeKey(0, "spread: true", "the balancers share the addresses: %s has at most one of each family", cloud.NounWithArticle())
 	}
 }
@@ -160,6 +162,7 @@ func (c *conversion) writeMoverProvider(moving []program) {
 	c.writeKey(0, "provider:", "")
 	c.explainFlaw(2, m, false)
 	if cloud := clouds.Of(m.detectAPI()); cloud.APIURL != "" {
+		c.usesCloud = true
 		todo := "give the " + cloud.Noun + " a role; sudo buoy doctor prints its policy"
 		if cloud.HasToken() {
 			todo = "the API token, in /etc/buoy/" + cloud.TokenFile

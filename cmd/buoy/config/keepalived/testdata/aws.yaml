@@ -5,7 +5,9 @@ node:
   id: lb1
   listen: 198.51.100.2              # TODO: an address on a private network is better
   allow_public_listen: true
-peers: [198.51.100.3]               # TODO: add a third member, such as a witness: two do not survive the loss of one
+peers: [198.51.100.3]
+# TODO: keep this on both, or better add a third member. A pair has limits: /usr/share/doc/buoy/docs/pair.md
+pair: true
 
 priority: 101
 preempt: false                      # still takes over from a holder whose weighted check fails (aws.conf:5)

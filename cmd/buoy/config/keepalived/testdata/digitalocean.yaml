@@ -5,7 +5,9 @@ node:
   id: lb1
   listen: 10.114.0.2
 # authentication (digitalocean.conf:17): members share /etc/buoy/secret instead; `buoy keygen` makes it
-peers: [10.114.0.3]                 # TODO: add a third member, such as a witness: two do not survive the loss of one
+peers: [10.114.0.3]
+# TODO: keep this on both, or better add a third member. A pair has limits: /usr/share/doc/buoy/docs/pair.md
+pair: true
 
 # state MASTER (digitalocean.conf:8) does not matter, in keepalived or here: the highest priority does
 priority: 200

@@ -4,7 +4,9 @@ cluster: vi-1                       # VI_1 (hetzner.conf:7); the same on all mem
 node:
   id: lb1
   listen: 10.114.0.2
-peers: [10.114.0.3]                 # TODO: add a third member, such as a witness: two do not survive the loss of one
+peers: [10.114.0.3]
+# TODO: keep this on both, or better add a third member. A pair has limits: /usr/share/doc/buoy/docs/pair.md
+pair: true
 
 priority: 99
 

@@ -4,7 +4,9 @@ cluster: web                        # WEB (notify-twice.conf:2); the same on all
 node:
   id: lb1
   listen: 10.0.0.5
-peers: [10.0.0.6]                   # TODO: add a third member, such as a witness: two do not survive the loss of one
+peers: [10.0.0.6]
+# TODO: keep this on both, or better add a third member. A pair has limits: /usr/share/doc/buoy/docs/pair.md
+pair: true
 
 priority: 120
 
