@@ -33,13 +33,20 @@ repair that it can make, and shows what remains. It fails if a repair is still n
 Without a terminal, flags and files replace the answers.
 
 With --bridge it adds the lines to haproxy.cfg that let the other balancers relay clients to this
-one, and enables the bridge. Run it on each balancer.`,
+one, and enables the bridge. Run it on each balancer.
+
+With --pair, two balancers in a cloud need no third machine. It says what a pair gives up, and
+writes "pair: true", also into the buoy.yaml of a member. Run it on both.`,
 		Example: `  sudo buoy setup
+  sudo buoy setup --pair
   sudo buoy setup --bridge
   sudo buoy setup --yes --code-file /root/code`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if o.Join != "" && o.TakeOver {
 				return &usageError{cmd.CommandPath(), errors.New("--join joins a cluster, and --take-over creates one: use only one")}
+			}
+			if o.Pair && bridge {
+				return &usageError{cmd.CommandPath(), errors.New("--pair and --bridge are two steps: run one after the other")}
 			}
 			if o.Join != "" {
 				o.Join, err = parseMemberAddress(o.Join)
@@ -78,6 +85,7 @@ one, and enables the bridge. Run it on each balancer.`,
 		return nil
 	})
 	f.BoolVar(&o.Witness, "witness", false, "this machine only votes, and never has the address")
+	f.BoolVar(&o.Pair, "pair", false, "this machine is one of only two balancers in a cloud")
 	f.BoolVar(&o.TakeOver, "take-over", false, "create a cluster even if another machine has the address, and take it")
 	f.BoolVar(&o.Layer2, "layer2", false, "share an address of this network, even in an unknown cloud")
 	f.BoolVar(&o.Replace, "replace", false, "replace the member that has this machine's name")

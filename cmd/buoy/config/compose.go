@@ -15,6 +15,7 @@ type MachineSettings struct {
 	Insecure        bool
 	MonitorOptional bool
 	Ports           []uint16 // the ports that clients connect to; if empty, the shared ports stay
+	Pair            bool     // whether to write `pair: true`; if false, the shared value stays
 }
 
 // Compose returns the buoy.yaml of a machine, made of its own settings and of the text that [Config.Share] returned on
@@ -37,6 +38,9 @@ func Compose(shared string, o MachineSettings) (string, error) {
 	}
 	if len(o.Ports) > 0 {
 		top = top.withKey("ports", portsToList(o.Ports))
+	}
+	if o.Pair {
+		top = top.withKey("pair", true)
 	}
 	text := top.String()
 	_, err := Parse(d.name, []byte(text))

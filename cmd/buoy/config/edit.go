@@ -26,25 +26,46 @@ const byteOrderMark = "\ufeff"
 
 // Edit returns the text of c with the values of u. All else stays as the operator has written it, including comments.
 func (c *Config) Edit(u Update) (string, error) {
-	plain, hasMark := strings.CutPrefix(c.Source, byteOrderMark)
-	if strings.ReplaceAll(plain, "\r\n", "\n") != textfile.Decode([]byte(c.Source)) {
-		return "", ErrLayout // The parser's positions refer to a decoded text, as with a file in UTF-16.
-	}
-	text := source(plain)
-	for _, p := range c.findChangedCheckKeys(u) {
-		text = text.setInCheck(u.Check, p)
-	}
-	if c.changesPorts(u) {
-		text = text.setKey(text.parse(), pair{"ports", portsToList(u.Ports)})
-	}
-	if hasMark {
-		text = byteOrderMark + text
-	}
-	edited, err := Parse("the new configuration", []byte(text))
+	edited, err := c.editSource(func(text source) source {
+		for _, p := range c.findChangedCheckKeys(u) {
+			text = text.setInCheck(u.Check, p)
+		}
+		if c.changesPorts(u) {
+			text = text.setKey(text.parse(), pair{"ports", portsToList(u.Ports)})
+		}
+		return text
+	})
 	if err != nil || !c.differsOnlyBy(u, *edited) {
 		return "", ErrLayout
 	}
-	return string(text), nil
+	return edited.Source, nil
+}
+
+// AddPair returns the text of c with `pair: true`. All else stays, as with [Config.Edit].
+func (c *Config) AddPair() (string, error) {
+	edited, err := c.editSource(func(text source) source { return text.setKey(text.parse(), pair{"pair", true}) })
+	if err != nil {
+		return "", ErrLayout
+	}
+	want := *c
+	want.Source, want.Warnings, want.Pair = edited.Source, edited.Warnings, true
+	if !reflect.DeepEqual(want, *edited) {
+		return "", ErrLayout
+	}
+	return edited.Source, nil
+}
+
+// editSource applies edit to the text of c, and parses the result.
+func (c *Config) editSource(edit func(source) source) (*Config, error) {
+	plain, hasMark := strings.CutPrefix(c.Source, byteOrderMark)
+	if strings.ReplaceAll(plain, "\r\n", "\n") != textfile.Decode([]byte(c.Source)) {
+		return nil, ErrLayout // The parser's positions refer to a decoded text, as with a file in UTF-16.
+	}
+	text := edit(source(plain))
+	if hasMark {
+		text = byteOrderMark + text
+	}
+	return Parse("the new configuration", []byte(text))
 }
 
 // FormatUpdate returns the values that u changes in c as YAML, or "" if u changes nothing.

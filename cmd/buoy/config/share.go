@@ -28,7 +28,7 @@ type SharedFile struct{ SourcePath, TargetPath string }
 // ownKeys apply to one machine only, and are never shared. balancerKeys are not shared with a witness.
 var (
 	ownKeys      = []string{"node", "priority", "peers", "bootstrap_expect", "socket", "secret_file"}
-	balancerKeys = []string{"provider", "floating_ips", "spread", "checks", "ports", "bridge"}
+	balancerKeys = []string{"provider", "floating_ips", "spread", "pair", "checks", "ports", "bridge"}
 )
 
 // Share returns the part of the configuration that a new machine with the given role gets. token says whether to include

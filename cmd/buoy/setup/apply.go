@@ -38,6 +38,11 @@ func (s *Setup) applyPlan(ctx context.Context, m *facts, p *plan) error {
 	if p.config != "" {
 		s.printText("  written to %s: %s", filepath.Dir(s.Config), formatFileNames(p))
 	}
+	if p.editedConfig != "" {
+		if err := s.replaceConfig(ctx, m, p.editedConfig); err != nil {
+			return err
+		}
+	}
 	if err := s.startUnits(ctx, p); err != nil {
 		return err
 	}
@@ -111,7 +116,7 @@ func (s *Setup) becomeMember(ctx context.Context, m *facts, p *plan) error {
 	if err != nil {
 		return err
 	}
-	status, err = s.Client().Status(ctx)
+	status, err = s.awaitPair(ctx)
 	if err != nil {
 		return err
 	}
@@ -151,7 +156,7 @@ func (s *Setup) createCluster(ctx context.Context, m *facts, p *plan) error {
 	return err
 }
 
-// joinCluster makes this machine a voting member.
+// joinCluster makes this machine a member.
 func (s *Setup) joinCluster(ctx context.Context, m *facts, p *plan) error {
 	defer s.printIfSlow("waiting until %s has the cluster's log, and can vote", m.name)()
 	err := s.Client().Join(ctx, s.Join, p.replace, func(string) {})
@@ -162,10 +167,15 @@ func (s *Setup) joinCluster(ctx context.Context, m *facts, p *plan) error {
 		return err
 	}
 	status, err := s.Client().Status(ctx)
-	if err == nil {
-		s.printText("  %s is a voting member of cluster %s (%s)", m.name, status.Cluster, describeVoters(status.Raft.Voters))
+	if err != nil {
+		return err
 	}
-	return err
+	member := "a voting member"
+	if status.Pair {
+		member = "a member"
+	}
+	s.printText("  %s is %s of cluster %s (%s)", m.name, member, status.Cluster, describeSize(status))
+	return nil
 }
 
 // awaitStatus polls the daemon's status until done accepts it. what is printed if the wait takes more than a moment.

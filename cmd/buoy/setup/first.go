@@ -25,6 +25,9 @@ func (s *Setup) planFirst(ctx context.Context, m *facts) (*plan, error) {
 	if s.keepalivedRuns(ctx) {
 		return s.planBesideKeepalived(ctx, m)
 	}
+	if m.cloud.Name == "" && s.Pair {
+		return nil, refusePair(obstacleOwnNetwork)
+	}
 	if m.cloud.Name == "" {
 		return s.planLayer2(ctx, m)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // Options are the command's flags. Without a terminal, they replace the answers to the prompts.
@@ -18,6 +19,7 @@ type Options struct {
 	Listen    netip.Addr   // the address at which the other members reach this machine
 	IPs       []netip.Addr // the floating IPs
 	Witness   bool         // join as a member that only votes
+	Pair      bool         // write `pair: true`
 	TakeOver  bool         // create a cluster even if another machine has the address
 	Layer2    bool         // share an address of the network even in a cloud that buoy does not know
 	Replace   bool         // take the place of the member with the same name
@@ -53,8 +55,13 @@ func (s *Setup) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if m.isMember() {
+	switch {
+	case m.isMember() && s.Pair:
+		return errors.Join(s.forgetJoin(), s.pairMember(ctx, m))
+	case m.isMember():
 		return errors.Join(s.forgetJoin(), s.repairMember(ctx, m))
+	case s.Pair && m.config == nil && m.haproxy == nil:
+		return refusePair(obstacleWitness)
 	}
 	p, err := s.makePlan(ctx, m)
 	if err != nil {
@@ -93,9 +100,10 @@ func (s *Setup) printText(format string, args ...any) {
 	output.Entry(s.Out, "", fmt.Sprintf(format, args...))
 }
 
-func describeVoters(n int) string {
-	if n == 1 {
-		return "1 voter"
+// describeSize returns the size of a cluster in words. The number of voters says nothing about the size of a pair.
+func describeSize(status view.Status) string {
+	if status.Pair {
+		return "a pair"
 	}
-	return fmt.Sprintf("%d voters", n)
+	return view.FormatCount(status.Raft.Voters, "voter")
 }

@@ -51,6 +51,11 @@ func (s *Setup) planJoin(ctx context.Context, m *facts) (*plan, error) {
 	if err := s.chooseUniqueName(ctx, m, p, answer.Members); err != nil {
 		return nil, err
 	}
+	obstacle := findObstacleToJoinPair(m.name, answer.Members)
+	if s.Pair && obstacle != "" {
+		return nil, refusePair(obstacle)
+	}
+	p.rulesOutPair = obstacle != ""
 	if err := checkNeededFiles(answer.Needs); err != nil {
 		return nil, err
 	}

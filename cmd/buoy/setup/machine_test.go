@@ -29,14 +29,16 @@ import (
 
 // fakeMachine is lb1 on an own network, with a daemon, a systemd and a doctor in memory. Its files and its HAProxy are real.
 type fakeMachine struct {
-	t       *testing.T
-	dir     string
-	inCloud bool             // a cloud that buoy does not know answers
-	status  *view.Status     // nil: the daemon does not run
-	actions []string         // all that setup has asked of systemd and of the daemon
-	errors  map[string]error // by the beginning of an action
-	faults  []fault
-	bridged bool // the cluster that it joins uses the bridge
+	t             *testing.T
+	dir           string
+	inCloud       bool             // a cloud that buoy does not know answers
+	status        *view.Status     // nil: the daemon does not run
+	actions       []string         // all that setup has asked of systemd and of the daemon
+	errors        map[string]error // by the beginning of an action
+	faults        []fault
+	bridged       bool // the cluster that it joins uses the bridge
+	size          int  // of that cluster after the join
+	partnerHasKey bool // the second of two members has `pair: true`
 
 	shared string         // the configuration that it gets with a code
 	kind   clouds.Cloud   // the zero Cloud unless the test puts it into a known cloud
@@ -59,7 +61,7 @@ func newFakeMachine(t *testing.T) *fakeMachine {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return &fakeMachine{t: t, dir: dir, shared: sharedConfig, errors: map[string]error{}}
+	return &fakeMachine{t: t, dir: dir, size: 3, shared: sharedConfig, errors: map[string]error{}}
 }
 
 // newFakeMember returns a machine that is one of three members, and whose files fit each other.
@@ -213,7 +215,8 @@ func (f *fakeMachine) Init(context.Context, bool, bool) ([]string, error) {
 func (f *fakeMachine) Join(_ context.Context, address string, replace bool, _ func(string)) error {
 	err := f.act("join %s, replace %v", address, replace)
 	if err == nil {
-		f.becomeMember(3)
+		f.becomeMember(f.size)
+		f.updatePair()
 	}
 	return err
 }
@@ -224,7 +227,15 @@ func (f *fakeMachine) Invite(context.Context, bool) (api.Invitation, error) {
 
 func (f *fakeMachine) Reload(context.Context) ([]string, error) {
 	_, err := config.Load(f.path("buoy.yaml"))
+	f.updatePair()
 	return nil, errors.Join(err, f.act("reload buoy"))
+}
+
+// updatePair makes two members a pair if both have the key.
+func (f *fakeMachine) updatePair() {
+	if f.partnerHasKey && len(f.status.Members) == 2 && strings.Contains(f.read("buoy.yaml"), pairKey) {
+		f.status.Pair, f.status.Raft.Voters = true, 1
+	}
 }
 
 // prepare returns a run on this machine, at a terminal if something is typed.

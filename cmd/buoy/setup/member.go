@@ -163,7 +163,7 @@ func (s *Setup) printFindings(found []doctor.Finding) {
 
 // printResult prints the member's cluster, and the findings that remain or that there are none.
 func (s *Setup) printResult(status view.Status, found []doctor.Finding) {
-	member := fmt.Sprintf("%s is in cluster %s (%s)", status.Self, status.Cluster, describeVoters(status.Raft.Voters))
+	member := fmt.Sprintf("%s is in cluster %s (%s)", status.Self, status.Cluster, describeSize(status))
 	const invite = "To add a machine:\n    sudo buoy invite"
 	if len(found) == 0 {
 		s.printText("%s, and nothing is missing. %s", member, invite)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -50,6 +51,19 @@ func findPairObstacle(c *config.Config, members []view.Member) string {
 		return fmt.Sprintf("bootstrap_expect asks for %d members", c.BootstrapExpect)
 	case witness >= 0:
 		return members[witness].ID + " is a witness, and a pair is two balancers"
+	}
+	return ""
+}
+
+// findObstacleToJoinPair returns why the machine with this name forms no pair with the members that it joins, or "" if it can. A
+// member with the same name is replaced.
+func findObstacleToJoinPair(name string, members []peernet.InviteMember) string {
+	others := slices.DeleteFunc(slices.Clone(members), func(m peernet.InviteMember) bool { return m.Name == name })
+	switch {
+	case len(others) > 1:
+		return fmt.Sprintf("the cluster would have %d members", len(others)+1)
+	case len(others) == 1 && others[0].Role == config.RoleWitness:
+		return others[0].Name + " is a witness, and a pair is two balancers"
 	}
 	return ""
 }

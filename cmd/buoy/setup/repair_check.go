@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,10 @@ func (s *Setup) offerCheckRepair(ctx context.Context, m *facts, kind view.Repair
 	if err := s.changeHAProxy(ctx, m, p); err != nil {
 		return err
 	}
-	return s.installConfig(ctx, m, edited)
+	if err := s.replaceConfig(ctx, m, edited); err != nil {
+		return err
+	}
+	return s.runOnUnit(ctx, "try-restart", bridgeUnit) // The bridge reads buoy.yaml only when it starts.
 }
 
 // rereadHAProxy finds HAProxy again, because an earlier repair may have started it or changed its file. It returns what a
@@ -105,13 +109,8 @@ func (s *Setup) editConfig(c *config.Config, u config.Update, p *plan) (string, 
 	if values == "" {
 		return c.Source, nil
 	}
-	edited, manualReason := c.Edit(u)
-	if line, says := haproxycfg.FindTool(c.Source); says != "" {
-		manualReason = fmt.Errorf("line %d says %q", line, says)
-	}
-	if target, err := os.Readlink(s.Config); err == nil {
-		manualReason = fmt.Errorf("it is a link to %s", target)
-	}
+	edited, err := c.Edit(u)
+	manualReason := cmp.Or(s.checkConfigIsEditable(c), err)
 	if manualReason == nil {
 		return edited, nil
 	}
@@ -121,6 +120,17 @@ func (s *Setup) editConfig(c *config.Config, u config.Update, p *plan) (string, 
 	s.printText("\nbuoy does not change %s: %v.\nSet these values:\n\n%s\nThen run:\n\n    sudo buoy reload\n    sudo systemctl try-restart buoy-bridge",
 		s.Config, manualReason, indentLines(values))
 	return "", errNothingChanged
+}
+
+// checkConfigIsEditable returns an error if buoy.yaml belongs to a tool, which would undo an edit.
+func (s *Setup) checkConfigIsEditable(c *config.Config) error {
+	if target, err := os.Readlink(s.Config); err == nil {
+		return fmt.Errorf("it is a link to %s", target)
+	}
+	if line, says := haproxycfg.FindTool(c.Source); says != "" {
+		return fmt.Errorf("line %d says %q", line, says)
+	}
+	return nil
 }
 
 // diffLines returns the lines that an edit removes and adds.
@@ -143,9 +153,9 @@ func diffLines(before, after string) string {
 	return diff.String()
 }
 
-// installConfig replaces buoy.yaml, keeps a backup, and makes the daemon and the bridge read the new file. If the daemon
-// refuses the new file, the backup is restored.
-func (s *Setup) installConfig(ctx context.Context, m *facts, text string) error {
+// replaceConfig replaces buoy.yaml, keeps a backup, and makes the daemon read the new file if it runs. If the daemon refuses
+// the new file, the backup is restored.
+func (s *Setup) replaceConfig(ctx context.Context, m *facts, text string) error {
 	if now, err := config.Load(s.Config); err != nil || now.Source != m.config.Source {
 		return fmt.Errorf("%s has just changed; try again", s.Config)
 	}
@@ -161,7 +171,9 @@ func (s *Setup) installConfig(ctx context.Context, m *facts, text string) error 
 	if err := replaceFile(s.Config, text, info.Mode(), owner{int(old.Uid), int(old.Gid)}); err != nil {
 		return errors.Join(err, os.Remove(backup))
 	}
-	_, err = s.Client().Reload(ctx)
+	if m.status != nil {
+		_, err = s.Client().Reload(ctx)
+	}
 	if _, refused := errors.AsType[*fsm.RefusedError](err); refused {
 		return errors.Join(fmt.Errorf("the daemon refuses %s, and the old file is back: %w", s.Config, err), os.Rename(backup, s.Config))
 	}
@@ -170,10 +182,7 @@ func (s *Setup) installConfig(ctx context.Context, m *facts, text string) error 
 		return fmt.Errorf("reload the daemon: %w", err)
 	}
 	m.config, err = config.Load(s.Config)
-	if err != nil {
-		return err
-	}
-	return s.runOnUnit(ctx, "try-restart", bridgeUnit) // The bridge reads buoy.yaml only when it starts.
+	return err
 }
 
 // linkBackup makes a hard link to the file under a name that no earlier backup has, and returns that name.

@@ -1,6 +1,7 @@
 buoy_cluster: web
 buoy_group: balancers           # whose hosts are the members, each with its buoy_listen
 buoy_priority: 100
+buoy_pair: false                # true if the group has only two balancers: docs/pair.md
 buoy_provider: {digitalocean: {}}
 buoy_checks:
   - haproxy:
