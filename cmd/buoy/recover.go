@@ -17,7 +17,8 @@ func newRecoverCommand(g *globals) *cobra.Command {
 		Short: "Continue with this node alone when most members are gone for good",
 		Long: `Make this node the only member of its cluster, after the majority was lost for good. Without a
 majority there is no other way to remove the lost members. Stop this daemon first. The
-command is refused if any other member answers. It keeps a copy of the old state.
+command is refused if any other member answers. It keeps a copy of the old state. In a pair,
+the majority is the one member that has the vote.
 
 Former members that still have their data directories would continue as the old cluster.
 Remove those directories before you start their daemons, then run "buoy join" there.`,

@@ -97,6 +97,30 @@ tests:
           - {labels: 'ALERTS{alertname="BuoyMemberDown",alertstate="firing",cluster="web",member="lb2",severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="BuoyDaemonGone",alertstate="firing",instance="lb2",job="buoy",severity="warning"}', value: 1}
 
+  # Four pairs: web is healthy, shop has lost its holder, mail its standby, and the holder of wiki keeps the vote.
+  - name: pairs
+    interval: 1m
+    input_series:
+      - {series: 'buoy_pair{cluster="web",node="lb2"}', values: '1x25'}
+      - {series: 'buoy_spare_voters{cluster="web",node="lb2"}', values: '0x25'}
+      - {series: 'buoy_eligible_members{cluster="web",node="lb2"}', values: '2x25'}
+      - {series: 'buoy_pair{cluster="shop",node="shop2"}', values: '1x25'}
+      - {series: 'buoy_spare_voters{cluster="shop",node="shop2"}', values: '0x25'}
+      - {series: 'buoy_eligible_members{cluster="shop",node="shop2"}', values: '2x5 1x20'}
+      - {series: 'buoy_pair{cluster="mail",node="mail1"}', values: '1x25'}
+      - {series: 'buoy_has_leader{cluster="mail",node="mail1"}', values: '1x5 0x20'}
+      - {series: 'buoy_pair{cluster="wiki",node="wiki1"}', values: '1x25'}
+      - {series: 'buoy_spare_voters{cluster="wiki",node="wiki1"}', values: '0x25'}
+      - {series: 'buoy_eligible_members{cluster="wiki",node="wiki1"}', values: '2x25'}
+      - {series: 'buoy_findings{cluster="wiki",node="wiki1",code="holder_votes",health="warning",member="wiki2"}', values: '_x5 1x20'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="BuoyNoRedundancy",alertstate="firing",cluster="shop",severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="BuoyNoLeader",alertstate="firing",cluster="mail",severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="BuoyNoRedundancy",alertstate="firing",cluster="wiki",severity="warning"}', value: 1}
+
   # The address moves back and forth. The member that gets it counts the move. The third move is that
   # of minute 37. Scrapes and evaluations do not coincide, as in practice: increase() then returns a little more
   # than there was.

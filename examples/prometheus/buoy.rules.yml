@@ -18,7 +18,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Cluster {{ $labels.cluster }} has no leader"
-          description: The floating IPs stay where they are, even on a node that dies. Bring back members until a majority of them is in contact.
+          description: The floating IPs stay where they are, even on a node that dies. Bring back members until a majority of them is in contact. In a pair, bring back the member that has the vote.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-majority-is-lost
 
       - alert: BuoyAddressNotVerified
@@ -30,9 +30,13 @@ groups:
           description: Clients are served unless something else moves the address. "buoy status" shows the cloud's answer; correct the token or the route to the API.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/errors.md#the-address-and-the-cloud
 
-      # Clusters of one or two members have no redundancy by design: remove this alert there.
+      # One member, or two that are no pair, have no redundancy by design: remove this alert there. A healthy
+      # pair has no spare voter, and needs none. If it loses the member with the vote, BuoyNoLeader fires.
       - alert: BuoyNoRedundancy
-        expr: max by (cluster) (buoy_eligible_members) == 1 or max by (cluster) (buoy_spare_voters) == 0
+        expr: >-
+          max by (cluster) (buoy_eligible_members) == 1
+          or (max by (cluster) (buoy_spare_voters) == 0 unless max by (cluster) (buoy_pair) == 1)
+          or max by (cluster) (buoy_findings{code="holder_votes"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -65,7 +69,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} of cluster {{ $labels.cluster }} does not answer its leader"
-          description: Clients are served by another member. Look at the machine, the network between the members, and "systemctl status buoy" there.
+          description: Clients are served, unless BuoyAddressNotHeld fires too. Look at the machine, the network between the members, and "systemctl status buoy" there.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-address-does-not-answer
 
       - alert: BuoyDaemonGone

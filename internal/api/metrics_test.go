@@ -152,6 +152,24 @@ buoy_member_reachable{cluster="web",member="lb3",node="lb1"} 0
 `, "member_off", "member_reachable")
 }
 
+// TestMetricsOfAPairThatIsCut: the address counts as held while its silent holder serves, and votes count as they are.
+func TestMetricsOfAPairThatIsCut(t *testing.T) {
+	s := viewtest.Pair(time.Now())
+	s.Members[0].State, s.Members[0].Comparison = view.StateUnreachable, &fsm.Comparison{HolderServes: true}
+	s.Complete()
+	shows(t, scrape(t, api.NewMetrics("web", "lb2"), s), `
+# HELP buoy_address_held Whether a member that can serve has the floating IP, according to the cloud's last answer.
+# TYPE buoy_address_held gauge
+buoy_address_held{cluster="web",ip="203.0.113.10",node="lb2"} 1
+# HELP buoy_pair Whether the members are a pair, in which only one member votes.
+# TYPE buoy_pair gauge
+buoy_pair{cluster="web",node="lb2"} 1
+# HELP buoy_spare_voters Number of voters that can fail while a leader can still be elected.
+# TYPE buoy_spare_voters gauge
+buoy_spare_voters{cluster="web",node="lb2"} 0
+`, "address_held", "pair", "spare_voters")
+}
+
 // leadersOnly are the metrics that only the leader has.
 var leadersOnly = []string{
 	"buoy_address_held", "buoy_address_verified_timestamp_seconds", "buoy_eligible_members", "buoy_member_off",

@@ -63,6 +63,7 @@ func (m metricWriter) writeView(s view.Status) {
 	m.writeBool("has_leader", "Whether this node knows a leader.", known)
 	m.writeBool("is_leader", "Whether this node leads.", leader.Self)
 	m.writeGauge("raft_term", "Raft's term; it rises with each election.", float64(s.Raft.Term))
+	m.writeBool("pair", "Whether the members are a pair, in which only one member votes.", s.Pair)
 	m.writeBool("paused", "Whether an operator has paused moves of the floating IPs.", s.Paused != nil)
 	for _, member := range s.Members {
 		m.writeBool("member_drained", "Whether an operator has taken a member out of service.", member.Drain != nil, "member", member.ID)
@@ -132,7 +133,7 @@ func (m metricWriter) writeCluster(s view.Status) {
 	for _, ip := range s.Addresses {
 		holder, ok := s.Member(ip.Holder)
 		here := slices.Contains([]view.AddressState{view.AddressClaimed, view.AddressUnverified, view.AddressPaused}, ip.State)
-		held := here && ok && !holder.CannotServe() && ip.CutOff == ""
+		held := here && ok && (!holder.CannotServe() || holder.MayServe()) && ip.CutOff == ""
 		m.writeBool("address_held", "Whether a member that can serve has the floating IP, according to the cloud's last answer.", held, "ip", ip.IP.String())
 		if ip.VerifiedAt != nil {
 			m.writeGauge("address_verified_timestamp_seconds", "When the cloud last confirmed the holder of the floating IP.", float64(ip.VerifiedAt.UnixMilli())/1000, "ip", ip.IP.String())

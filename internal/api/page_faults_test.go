@@ -118,3 +118,14 @@ func TestPageOfOlderLeader(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestPageOfAHealthyPair(t *testing.T) {
+	s := viewtest.Pair(time.Now())
+	s.Complete()
+	text := visibleText(followersPage(t, s))
+	for _, want := range []string{"healthy 203.0.113.10 is on lb1", "Voters lb2 has the vote, because lb1 has the address"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the page lacks %q: %s", want, text)
+		}
+	}
+}

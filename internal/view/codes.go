@@ -12,6 +12,7 @@ const (
 	ManyElections Code = "many_elections" // the leader changes too often
 	TooFewMembers Code = "too_few"        // the cluster is too small to survive the loss of a member
 	NoSpare       Code = "no_spare"       // no other member can take an address
+	HolderVotes   Code = "holder_votes"   // the holder of a pair keeps a vote, so Member could not take over alone
 	Paused        Code = "paused"         // an operator has paused all moves
 	Other         Code = "other"          // a member of an older build has sent no code
 )

@@ -112,8 +112,12 @@ func (c Check) describeState() string {
 	return text
 }
 
-// VotersText returns how many voters answer, how many are needed, and how many can still fail.
+// VotersText returns how many voters answer, how many are needed, and how many can still fail. In a pair, it returns which
+// member has the vote.
 func (s Status) VotersText() string {
+	if s.Pair {
+		return s.Vote
+	}
 	needed := fmt.Sprintf("%d are needed", s.Raft.Quorum)
 	if s.Raft.Quorum == 1 {
 		needed = "1 is needed"
@@ -125,6 +129,9 @@ func (s Status) VotersText() string {
 		if n > 2 && n%2 == 0 {
 			text += fmt.Sprintf(" (so would %d voters)", n-1)
 		}
+	}
+	if s.PairObstacle != "" {
+		text += "; pair: true has no effect, because " + s.PairObstacle
 	}
 	return text
 }
@@ -162,6 +169,8 @@ func (s Status) Headline() string {
 		return s.Self + " is cut off from its cluster"
 	case s.Raft.Leader == "" && !s.Electing() && s.OnOwnNetwork():
 		return "No machine has the address until there is a leader"
+	case s.isOwnHoldUnconfirmed() && !s.Electing():
+		return s.Self + " has no leader, and may have lost the address"
 	case s.Raft.Leader == "" && !s.Electing():
 		return s.describeLeaderlessHeadline() + " until there is a leader"
 	case s.Raft.Leader == "" && len(s.Addresses) == 0:

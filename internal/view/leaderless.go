@@ -33,12 +33,19 @@ func (s Status) leaderlessFindings() []Finding {
 		until = fmt.Sprintf("until %d more members are back", needed)
 		remedy = remedyToStartBuoy(strings.Join(missing, ", "))
 	}
+	if s.Pair && needed > 0 {
+		until = fmt.Sprintf("until %s, which has the vote, is back", s.PartnerOf(s.Self).ID)
+	}
 	if needed > 0 && len(silent) > 0 {
 		remedy += " or, if it is running there, fix the problem below"
 	}
 	places, health := s.describeLeaderlessAddresses()
 	own, _ := s.Own()
-	if own.Address != s.Node.Address && s.countAnsweringVoters() == 1 {
+	isAlone := s.countAnsweringVoters() == 1
+	if s.Pair { // This node may have no vote.
+		isAlone = s.PartnerOf(s.Self).State == StateUnreachable
+	}
+	if own.Address != s.Node.Address && isAlone {
 		remedy += " or, if those machines have new addresses like this one, write these into peers in buoy.yaml here, and restart buoy"
 	} else {
 		remedy += s.describeRecovery()
@@ -66,6 +73,9 @@ func (s Status) describeLeaderlessAddresses() (places string, h Health) {
 	if s.OnOwnNetwork() { // A leader that loses its majority removes the address from its machine.
 		return "no machine has the address, and clients get no answer,", HealthDegraded
 	}
+	if s.isOwnHoldUnconfirmed() {
+		return fmt.Sprintf("the cloud does not confirm that %s still has the address, and %s cannot claim it", s.Self, s.Self), HealthDegraded
+	}
 	h = HealthWarning
 	var all []string
 	for _, ip := range s.Addresses {
@@ -74,6 +84,12 @@ func (s Status) describeLeaderlessAddresses() (places string, h Health) {
 			continue
 		}
 		service := "serves its clients"
+		if holder.MayServe() { // Without a leader, only probes tell, and they send no request.
+			service = "may still serve its clients"
+			if holder.Comparison.HolderServes {
+				service = "still accepts its clients' connections"
+			}
+		}
 		if holder.ClientsFail {
 			h = HealthDegraded
 			service = "does not answer"
@@ -99,6 +115,9 @@ func (s Status) describeRecovery() string {
 	runs := func(m Member) bool { return m.Refuses }
 	if s.RecoverCommands == "" || s.countAnsweringVoters() >= s.Raft.Quorum || slices.ContainsFunc(s.Members, runs) {
 		return ""
+	}
+	if s.Pair {
+		return fmt.Sprintf(" or, if %s is gone for good, not just cut off:\n%s", s.PartnerOf(s.Self).ID, s.RecoverCommands)
 	}
 	var survivors []string
 	for _, m := range s.Members {

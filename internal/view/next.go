@@ -29,6 +29,8 @@ func (s Status) findSuccessor() *Successor {
 	switch {
 	case s.Paused != nil:
 		why += "; not before \"buoy resume\""
+	case s.Pair && !first.Voter:
+		why += fmt.Sprintf("; none if the daemon of %s dies, because it has the vote", s.Raft.Leader)
 	case s.Raft.Tolerates == 0 && !s.Pair:
 		why += fmt.Sprintf("; none if the daemon of %s dies: no majority would be left", s.Raft.Leader)
 	}

@@ -21,6 +21,10 @@ type Status struct {
 	Addresses []Address `json:"floating_ips"`
 	// Pair says that the members are a pair, in which only the member without the address votes. It is missing otherwise.
 	Pair bool `json:"pair,omitempty"`
+	// Vote says which member of a pair has the vote, and why. PairObstacle says why a member's `pair: true` has no effect. Each
+	// is missing if it does not apply.
+	Vote         string `json:"vote,omitempty"`
+	PairObstacle string `json:"pair_obstacle,omitempty"`
 	// Backends is missing without a leader, in older builds, and if no balancer reports what clients use.
 	Backends *BackendTable `json:"backends,omitempty"`
 	// Next is the member that would take over the address if its holder failed now; null if there is none.
@@ -46,6 +50,10 @@ type Internal struct {
 	LeaderID, LeaderAddress string
 	// HoldsAlone says that this node, the holder of a pair, has no leader, and that the cloud still names it as the holder.
 	HoldsAlone bool
+	// CanPair says that the members would be a pair if both had `pair: true`.
+	CanPair bool
+	// HolderVotesFor is how long the holder of a pair has had a vote although both members answer; 0 except at the leader.
+	HolderVotesFor time.Duration
 	// Awaited says what a node without a cluster waits for, if the node looks for its cluster by itself.
 	Awaited string
 	// BlockedByHolder says that this node would create the configured cluster, if another machine did not have one of the

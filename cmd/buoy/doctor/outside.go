@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,8 @@ const (
 	outsideCheck = "outside"
 	// probeWarmup is how long the probes may take to begin working after a move or the first claim.
 	probeWarmup = 30 * time.Second
+	// blindStandbyRisk is what a pair risks if its standby cannot compare itself with a silent holder.
+	blindStandbyRisk = "if the members lose contact, it may take the address from a holder that serves, or take it late from a lost one"
 )
 
 // probeDescriptions says in words what it means that a kind of probe works.
@@ -31,11 +34,14 @@ func (d *doctor) examineOutside(context.Context) []Finding {
 	if !wiring.HasOutside(d.Config) {
 		return nil
 	}
-	if !d.Config.Outside {
-		return []Finding{newSkipped(outsideCheck, "outside: false in "+d.Path+": buoy does not notice when clients cannot reach the holder")}
-	}
 	status, err := d.status()
-	if err != nil || status.Raft.Leader == "" {
+	switch {
+	case !d.Config.Outside && status.Pair:
+		return []Finding{newWarning(outsideCheck, "remove outside: false from "+d.Path,
+			"as the standby, this node does not probe the holder from outside: %s", blindStandbyRisk)}
+	case !d.Config.Outside:
+		return []Finding{newSkipped(outsideCheck, "outside: false in "+d.Path+": buoy does not notice when clients cannot reach the holder")}
+	case err != nil || status.Raft.Leader == "":
 		return nil // examineMembers says why.
 	}
 	return examineProbes(status)
@@ -62,12 +68,16 @@ func examineProbes(s view.Status) (found []Finding) {
 		for _, kind := range ip.WorkingProbes {
 			working = append(working, cmp.Or(probeDescriptions[kind], string(kind)))
 		}
+		isWarmingUp := ip.Since == nil || s.Time.Sub(*ip.Since) < probeWarmup || len(s.Members) == 1
 		switch {
+		case s.Pair && !isWarmingUp && len(idle) == 0 && !isReachedByMembers(ip):
+			found = append(found, newWarning(outsideCheck, allowProbesRemedy(public),
+				"the standby does not reach %s from outside: %s", ip.IP, blindStandbyRisk))
 		case len(working) > 0:
 			found = append(found, newOK(outsideCheck, "probes of %s work: %s", ip.IP, strings.Join(working, "; ")))
 		case len(idle) > 0:
 			continue
-		case ip.Since == nil || s.Time.Sub(*ip.Since) < probeWarmup || len(s.Members) == 1:
+		case isWarmingUp:
 			found = append(found, newSkipped(outsideCheck, fmt.Sprintf("the probes of %s have not begun to work yet", ip.IP)))
 		default:
 			found = append(found, newWarning(outsideCheck, allowProbesRemedy(public),
@@ -75,6 +85,11 @@ func examineProbes(s view.Status) (found []Finding) {
 		}
 	}
 	return found
+}
+
+// isReachedByMembers reports whether a probe from another member to the holder of ip has worked.
+func isReachedByMembers(ip view.Address) bool {
+	return slices.Contains(ip.WorkingProbes, fsm.ProbeFloatingIP) || slices.Contains(ip.WorkingProbes, fsm.ProbePublicAddress)
 }
 
 // allowProbesRemedy returns the remedy that lets the balancers, which have these public addresses, probe each other.

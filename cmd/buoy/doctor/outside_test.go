@@ -17,6 +17,12 @@ func TestDoctorSaysWhichProbesWork(t *testing.T) {
 		"ok probes of 203.0.113.10 work: members reach the address": func(s *view.Status) {
 			s.Addresses[0].WorkingProbes = []fsm.ProbeKind{fsm.ProbeFloatingIP}
 		},
+		"ok probes of 203.0.113.10 work: members reach the holder's own": func(s *view.Status) {
+			s.Pair, s.Addresses[0].WorkingProbes = true, []fsm.ProbeKind{fsm.ProbePublicAddress}
+		},
+		"warning the standby does not reach 203.0.113.10 from outside … let 192.0.2.1, 192.0.2.2 connect": func(s *view.Status) {
+			s.Pair, s.Addresses[0].WorkingProbes = true, []fsm.ProbeKind{fsm.ProbeAPIFromFloatingIP}
+		},
 		"skipped the probes of 203.0.113.10 have not begun":              func(s *view.Status) { s.Addresses[0].Since = &now },
 		"warning buoy is blind … let 192.0.2.1, 192.0.2.2 connect":       func(*view.Status) {},
 		"warning the address does not move … because lb2 does not watch": func(s *view.Status) { s.Members[1].WatchesOutside = false },

@@ -1,0 +1,131 @@
+package view_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/view/viewtest"
+)
+
+type change = func(*view.Status)
+
+// silenceHolder makes lb1 stop answering. c is what lb2 knows about its clients.
+func silenceHolder(c fsm.Comparison) change {
+	return func(s *view.Status) {
+		m := &s.Members[0]
+		m.State, m.Eligible, m.Reason, m.ReasonCode = view.StateUnreachable, false, "lb1 does not answer", fsm.ReasonUnreachable
+		m.Comparison = &c
+	}
+}
+
+// giveVoteToHolder makes lb1 the leader and the only voter.
+func giveVoteToHolder(s *view.Status) {
+	s.Members[0].Voter, s.Members[1].Voter = true, false
+	s.Raft.Leader, s.LeaderID = "lb1", "lb1-x"
+}
+
+func loseLeader(s *view.Status) {
+	s.Raft = view.Raft{State: "Follower", Voters: 1, LastContactMS: new(time.Minute.Milliseconds())}
+	s.LeaderID, s.Successors, s.RecoverCommands = "", nil, "  buoy recover"
+}
+
+// leaveHolderAlone makes the status that of lb1, which has lost lb2.
+func leaveHolderAlone(s *view.Status) {
+	loseLeader(s)
+	s.Self, s.Node.Address, s.HoldsAlone = "lb1", s.Members[0].Address, true
+	s.Members[1].State = view.StateUnreachable
+}
+
+func TestStatusOfAPair(t *testing.T) {
+	const (
+		healthy = "lb2 has the vote, because lb1 has the address"
+		both    = "lb1 has the vote as well as the address, because "
+		lb1Lost = "lb1 has the vote, and does not answer"
+		lb2Lost = "lb2 has the vote, and does not answer"
+	)
+	for name, tc := range map[string]struct {
+		changes []change
+		health  view.Health
+		voters  string
+		problem string // a part of the worst problem
+	}{
+		"healthy":        {nil, view.HealthOK, healthy, ""},
+		"many elections": {[]change{func(s *view.Status) { s.Raft.Elections = 20 }}, view.HealthOK, healthy, ""},
+		"both vote for a moment": {
+			[]change{func(s *view.Status) { s.Members[0].Voter, s.Raft.Voters, s.HolderVotesFor = true, 2, time.Second }},
+			view.HealthOK, "both members vote until one of them has taken over the only vote", "",
+		},
+		"the holder keeps the vote": {
+			[]change{giveVoteToHolder, func(s *view.Status) { s.HolderVotesFor, s.Members[1].Report.ClaimFault = time.Minute, "denied" }},
+			view.HealthWarning, both + "lb2 cannot write to the cloud", "would not survive the loss of lb1",
+		},
+		"the standby is off": {
+			[]change{giveVoteToHolder, func(s *view.Status) { s.Members[1].State, s.Members[1].Off = view.StateUnreachable, true }},
+			view.HealthWarning, both + "lb2 is switched off", "no member could take over from lb1; start it",
+		},
+		"cut": {
+			[]change{silenceHolder(fsm.Comparison{HolderServes: true})}, view.HealthWarning, healthy, "lb1 does not answer, but serves its clients",
+		},
+		"cut, and blind": {[]change{silenceHolder(fsm.Comparison{})}, view.HealthWarning, healthy, "is not known"},
+		"cut, and clients fail": {
+			[]change{silenceHolder(fsm.Comparison{HolderFails: true})}, view.HealthDegraded, healthy, "nor does it serve its clients",
+		},
+		"the holder alone": {
+			[]change{leaveHolderAlone}, view.HealthWarning, lb2Lost,
+			`which serves its clients, until lb2, which has the vote, is back; start buoy on lb2 with "sudo systemctl start buoy" ` +
+				"or, if lb2 is gone for good, not just cut off:\n  buoy recover",
+		},
+		"the holder alone, unconfirmed": {
+			[]change{leaveHolderAlone, func(s *view.Status) { s.HoldsAlone = false }}, view.HealthDegraded, lb2Lost, "does not confirm",
+		},
+		"the holder alone, without HAProxy": {
+			[]change{leaveHolderAlone, func(s *view.Status) {
+				s.Members[0].State, s.Members[0].Report.Checks = view.StateFault, []fsm.Check{{Output: "gone"}}
+			}}, view.HealthDegraded, lb2Lost, "which does not serve",
+		},
+		"the standby alone": {
+			[]change{giveVoteToHolder, loseLeader, silenceHolder(fsm.Comparison{HolderServes: true})},
+			view.HealthWarning, lb1Lost, "still accepts its clients' connections, until lb1, which has the vote, is back",
+		},
+		"the standby alone, and the address is silent": {
+			[]change{giveVoteToHolder, loseLeader, silenceHolder(fsm.Comparison{HolderFails: true})}, view.HealthDegraded, lb1Lost, "buoy recover",
+		},
+		"only one has the key": {
+			[]change{func(s *view.Status) {
+				s.Pair, s.CanPair, s.PairObstacle = false, true, "lb1 does not have the key"
+				s.Members[0].Voter, s.Raft.Voters = true, 2
+			}},
+			view.HealthWarning, "2 of 2 answer, 2 are needed; survives the loss of 0; pair: true has no effect, because lb1 does not have the key",
+			`or run "sudo buoy setup --pair" on both`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := viewtest.Pair(time.Now())
+			for _, apply := range tc.changes {
+				apply(&s)
+			}
+			s.Complete()
+			if s.Health != tc.health || s.VotersText() != tc.voters {
+				t.Errorf("%s, voters %q; want %s, %q", s.Health, s.VotersText(), tc.health, tc.voters)
+			}
+			if len(s.Problems) > 0 && !strings.Contains(s.Problems[0].Text, tc.problem) {
+				t.Errorf("%q lacks %q", s.Problems[0].Text, tc.problem)
+			}
+		})
+	}
+}
+
+func TestNextOfAPairNeedsTheVote(t *testing.T) {
+	s := viewtest.Pair(time.Now())
+	if s.Complete(); strings.Contains(s.NextText(), "none") {
+		t.Errorf("while the standby has the vote: %s", s.NextText())
+	}
+	s = viewtest.Pair(time.Now())
+	giveVoteToHolder(&s)
+	if s.Complete(); !strings.Contains(s.NextText(), "none if the daemon of lb1 dies") {
+		t.Errorf("while the holder has the vote: %s", s.NextText())
+	}
+}
