@@ -98,7 +98,7 @@ func TestCorpus(t *testing.T) {
 // TestNoPair: setup converts without the offer, and then nothing chooses a pair for the operator.
 func TestNoPair(t *testing.T) {
 	for _, noPair := range []bool{false, true} {
-		r, err := Convert("testdata/hetzner.conf", Options{Host: "lb1", NoPair: noPair})
+		r, err := Convert(filepath.Join(corpus(t), "hetzner.conf"), Options{Host: "lb1", NoPair: noPair})
 		if err != nil {
 			t.Fatal(err)
 		}
