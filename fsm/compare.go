@@ -100,8 +100,10 @@ func (v View) hasProbeWorked(prober Candidate, kind ProbeKind, port uint16) bool
 // which requests go on this way. Probes count a refusal there as an answer, so they have worked although no request can.
 func (v View) isClosedAtHolder(standby string, way ProbeKind, port uint16) bool {
 	return slices.ContainsFunc(v.Members, func(c Candidate) bool {
-		report := c.outsideReport()
-		return c.Member.ID != standby && slices.ContainsFunc(report.Closed, func(at netip.AddrPort) bool {
+		if c.Member.ID == standby || c.Report == nil || c.Report.Outside == nil {
+			return false
+		}
+		return slices.ContainsFunc(c.Report.Outside.Closed, func(at netip.AddrPort) bool {
 			isFloating := slices.ContainsFunc(v.Addresses, func(a Address) bool { return a.IP == at.Addr() })
 			return at.Port() == port && isFloating == (way == ProbeFloatingIP)
 		})

@@ -1,0 +1,238 @@
+package outside
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/network"
+)
+
+func compareAt(t *testing.T, c *Comparer, port uint16) fsm.Round {
+	return c.Compare(t.Context(), holderAddr, netip.Addr{}, []uint16{port})
+}
+
+func TestCompareDetectsTheProtocolAndGrades(t *testing.T) {
+	secure := &tls.Config{}
+	ok, okSecure := serveStatus(nil, 200), serveStatus(secure, 200)
+	mutual := serveStatus(&tls.Config{ClientAuth: tls.RequireAnyClientCert}, 200)
+	mutual12 := serveStatus(&tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12}, 200)
+	mail := serveGreeting("220 mail\r\n", func() {})
+	tests := []struct {
+		name            string
+		standby, holder portServer
+		want            fsm.PortGrades
+	}{
+		{"both serve", ok, ok, fsm.PortGrades{HTTP: true, Standby: 2, Holder: 2}},
+		{"a 4xx is an answer", serveStatus(nil, 403), serveStatus(nil, 400), fsm.PortGrades{HTTP: true, Standby: 2, Holder: 2}},
+		{"the holder has no server", ok, serveStatus(nil, 503), fsm.PortGrades{HTTP: true, Standby: 2, Holder: 1}},
+		{"an early hint is no answer", serveStatus(nil, 103, 500), serveStatus(nil, 103, 200), fsm.PortGrades{HTTP: true, Standby: 1, Holder: 2}},
+		{"the holder refuses", ok, nil, fsm.PortGrades{HTTP: true, Standby: 2, HolderRefuses: true}},
+		{"the standby refuses", nil, ok, fsm.PortGrades{Holder: 1}},
+		{"TLS", okSecure, serveStatus(secure, 502), fsm.PortGrades{HTTP: true, Standby: 2, Holder: 1}},
+		{"a client certificate", mutual, mutual, fsm.PortGrades{Standby: 2, Holder: 2}},
+		{"a client certificate in TLS 1.2", mutual12, mutual12, fsm.PortGrades{Standby: 2, Holder: 2}},
+		{"accept-proxy", requireProxyHeader(ok), requireProxyHeader(ok), fsm.PortGrades{HTTP: true, Standby: 2, Holder: 2}},
+		{"accept-proxy and TLS", requireProxyHeader(okSecure), requireProxyHeader(okSecure), fsm.PortGrades{HTTP: true, Standby: 2, Holder: 2}},
+		{"another protocol", mail, mail, fsm.PortGrades{Standby: 1, Holder: 1}},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			tt.want.Port = startPort(t, tt.standby, tt.holder)
+			got := compareAt(t, newTestComparer(), tt.want.Port)
+			if got.Ports[0] != tt.want || got.Way != fsm.ProbeFloatingIP || got.Offline {
+				t.Errorf("got %+v, want %+v", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestCompareTakesADemandForACertificateAsAnAnswer(t *testing.T) {
+	mutual := serveStatus(&tls.Config{ClientAuth: tls.RequireAnyClientCert}, 200)
+	c := newTestComparer()
+	setProtocol(c, Protocol{TLS: true, HTTP: true})
+	if g := compareAt(t, c, startPort(t, mutual, mutual)).Ports[0]; g.Standby != fsm.GradeAnswer || g.Holder != fsm.GradeAnswer {
+		t.Errorf("got %+v, want two answers", g)
+	}
+}
+
+func TestCompareSendsBothTheSameRequest(t *testing.T) {
+	for site, want := range map[string]string{"www.example.com": "HEAD / www.example.com www.example.com", "": "HEAD / 127.0.51.2 "} {
+		seen := make(chan string, 2)
+		serve := serveHandler(&tls.Config{}, func(_ http.ResponseWriter, r *http.Request) {
+			seen <- fmt.Sprint(r.Method, " ", r.URL, " ", r.Host, " ", r.TLS.ServerName)
+		})
+		c := newTestComparer()
+		c.options.Site = func() string { return site }
+		compareAt(t, c, startPort(t, serve, serve))
+		if len(seen) != 2 {
+			t.Fatalf("%d requests have arrived, want 2", len(seen))
+		}
+		if a, b := <-seen, <-seen; a != want || b != want {
+			t.Errorf("got %q and %q, want %q", a, b, want)
+		}
+	}
+	if got := (request{ip: netip.MustParseAddr("2001:db8::1")}).formatHost(); got != "[2001:db8::1]" {
+		t.Errorf("the host of an IPv6 address is %s", got)
+	}
+}
+
+func TestCompareEndsRequestsWithoutAnAnswer(t *testing.T) {
+	for name, lower := range map[string]func(*limits){
+		"holder":  func(l *limits) { l.margin = 20 * time.Millisecond },
+		"standby": func(l *limits) { l.own = 20 * time.Millisecond },
+	} {
+		c := newTestComparer()
+		setProtocol(c, Protocol{HTTP: true})
+		lower(&c.limits)
+		servers := map[string]portServer{"holder": serveStatus(nil, 200), "standby": serveStatus(nil, 200)}
+		servers[name] = serveNothing
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		g := c.Compare(ctx, holderAddr, netip.Addr{}, []uint16{startPort(t, servers["standby"], servers["holder"])}).Ports[0]
+		if ctx.Err() != nil || (g.Holder == fsm.GradeAnswer) != (name == "standby") || (g.Standby == fsm.GradeAnswer) != (name == "holder") {
+			t.Errorf("the %s hangs: got %+v, and the context has the error %v", name, g, ctx.Err())
+		}
+		cancel()
+	}
+}
+
+func TestDetectorRemembersAPortWithoutHTTP(t *testing.T) {
+	var accepted atomic.Int32
+	at := netip.AddrPortFrom(standbyAddr, startPort(t, serveGreeting("J\x00\x00\x00\n8.0", func() { accepted.Add(1) }), nil))
+	d := protocolDetector{timeout: time.Minute}
+	d.findProtocol(t.Context(), at, "")
+	stored, _ := d.results.Load(at)
+	old := stored.(detectedProtocol)
+	old.at = old.at.Add(-time.Hour)
+	d.results.Store(at, old)
+	if p := d.findProtocol(t.Context(), at, ""); p != (Protocol{}) || accepted.Load() != 1 {
+		t.Errorf("a server that speaks first: got %+v after %d connections, want no protocol after 1", p, accepted.Load())
+	}
+
+	silent := netip.AddrPortFrom(standbyAddr, startPort(t, serveNothing, nil))
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	for d.timeout = 20 * time.Millisecond; ctx.Err() == nil; d.timeout *= 2 { // A busy machine may not connect in time.
+		d.findProtocol(ctx, silent, "")
+		if _, known := d.results.Load(silent); known {
+			break
+		}
+	}
+	d.timeout = time.Minute
+	if p := d.findProtocol(ctx, silent, ""); p != (Protocol{}) || ctx.Err() != nil {
+		t.Errorf("a silent server: got %+v, and the context has the error %v", p, ctx.Err())
+	}
+}
+
+func TestCompareChoosesTheAddresses(t *testing.T) {
+	ok, failing := serveStatus(nil, 200), serveStatus(nil, 503)
+	port := startPort(t, ok, failing)
+	tests := []struct {
+		name       string
+		ip, public netip.Addr
+		anchor     netip.Addr
+		loopback   bool
+		way        fsm.ProbeKind
+		holder     fsm.Grade
+	}{
+		{name: "an anchor address", ip: holderAddr, anchor: standbyAddr, way: fsm.ProbeFloatingIP, holder: 1},
+		{name: "the floating IP on lo", ip: standbyAddr, public: holderAddr, way: fsm.ProbePublicAddress, holder: 1},
+		{name: "the same without a public address", ip: standbyAddr},
+		{name: "members on loopback", ip: holderAddr, public: holderAddr, loopback: true},
+	}
+	for _, tt := range tests {
+		c := newTestComparer()
+		if tt.anchor.IsValid() {
+			c.location.Store(&Location{LocalAddrs: map[netip.Addr]netip.Addr{tt.ip: tt.anchor}})
+		}
+		if tt.loopback {
+			c.options.Locate = nil
+		} else {
+			c.options.Private = netip.MustParseAddr("127.0.51.3") // Nothing listens there.
+		}
+		got := c.Compare(t.Context(), tt.ip, tt.public, []uint16{port})
+		if got.Way != tt.way || got.Ports[0].Holder != tt.holder || got.Ports[0].Standby != fsm.GradeAnswer {
+			t.Errorf("%s: got %+v", tt.name, got)
+		}
+	}
+}
+
+func TestCompareNoticesThatItIsOffline(t *testing.T) {
+	ok := serveStatus(nil, 200)
+	dead, alive := startPort(t, ok, nil), startPort(t, ok, ok)
+	apiUp, apiDown := netip.AddrPortFrom(holderAddr, alive), netip.AddrPortFrom(holderAddr, dead)
+	client := anyClientOf(holderAddr)
+	tests := []struct {
+		name     string
+		port     uint16
+		api      []netip.AddrPort
+		replaced bool
+		hadRoute bool
+		broken   netip.Addr // the destination whose lookup gives err or, without err, no carrier
+		err      error
+		want     bool
+	}{
+		{name: "a dead holder", port: dead, api: []netip.AddrPort{apiDown, apiUp}},
+		{name: "neither holder nor API", port: dead, api: []netip.AddrPort{apiDown}, want: true},
+		{name: "only the API is down", port: alive, api: []netip.AddrPort{apiDown}},
+		{name: "a proxy", port: dead},
+		{name: "a VPC endpoint", port: dead, api: []netip.AddrPort{apiDown}, replaced: true},
+		{name: "no carrier", port: dead, broken: client, want: true},
+		{name: "no route to the holder", port: dead, broken: holderAddr, err: network.ErrNoRoute, want: true},
+		{name: "the default route is lost", port: alive, hadRoute: true, broken: client, err: network.ErrNoRoute, want: true},
+		{name: "never a default route", port: dead, broken: client, err: network.ErrNoRoute},
+		{name: "the kernel does not say", port: dead, hadRoute: true, broken: client, err: errors.ErrUnsupported},
+	}
+	for _, tt := range tests {
+		c := newTestComparer()
+		c.options.PublicReplaced = tt.replaced
+		c.location.Store(&Location{API: tt.api})
+		if tt.hadRoute {
+			compareAt(t, c, alive)
+		}
+		working := c.route
+		c.route = func(from, to netip.Addr) (network.Route, error) {
+			if to == tt.broken {
+				return network.Route{}, tt.err
+			}
+			return working(from, to)
+		}
+		if got := compareAt(t, c, tt.port); got.Offline != tt.want {
+			t.Errorf("%s: got %+v", tt.name, got)
+		}
+	}
+}
+
+func TestComparerLocatesOnlyWithTheKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var enabled atomic.Bool
+		var calls atomic.Int32
+		c := newTestComparer()
+		c.options.Enabled = enabled.Load
+		c.options.Locate = func(context.Context) Location {
+			if calls.Add(1) > 1 {
+				return Location{} // DNS fails.
+			}
+			return Location{API: []netip.AddrPort{netip.AddrPortFrom(holderAddr, 443)}}
+		}
+		go c.Run(t.Context())
+		time.Sleep(time.Hour)
+		if calls.Load() != 0 {
+			t.Fatal("the machine was located without the key")
+		}
+		enabled.Store(true)
+		c.ConfigChanged()
+		time.Sleep(locateInterval)
+		if calls.Load() < 2 || len(c.location.Load().API) != 1 {
+			t.Errorf("after %d calls, the location is %+v", calls.Load(), c.location.Load())
+		}
+	})
+}

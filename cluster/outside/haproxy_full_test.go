@@ -1,0 +1,86 @@
+//go:build full
+
+package outside
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/network"
+)
+
+// TestCompareWithHAProxy: the protocol of a real HAProxy is found without its configuration, also where it has no server.
+func TestCompareWithHAProxy(t *testing.T) {
+	dir := t.TempDir()
+	ssl := "ssl crt " + writeCertificate(t, dir)
+	const answer = "mode http\n http-request return status 200"
+	tests := []struct {
+		options, rules string
+		http           bool
+		grade          fsm.Grade
+	}{
+		{"", answer, true, 2},
+		{"", "mode http", true, 1},
+		{"", "mode http\n http-request redirect scheme https", true, 2},
+		{ssl, answer, true, 2},
+		{ssl, "mode http", true, 1},
+		{"accept-proxy", answer, true, 2},
+		{"accept-proxy " + ssl, answer, true, 2},
+		{ssl + " strict-sni", answer, false, 2},
+		{"", "mode tcp", false, 1},
+	}
+	config := "global\n maxconn 100\ndefaults\n timeout client 1m\n"
+	var ports []uint16
+	for i, tt := range tests {
+		ports = append(ports, startPort(t, nil, nil))
+		config += fmt.Sprintf("frontend f%d\n bind %s:%d,%s:%[3]d %[5]s\n %s\n", i, standbyAddr, ports[i], holderAddr, tt.options, tt.rules)
+	}
+	file := filepath.Join(dir, "haproxy.cfg")
+	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	haproxy := exec.CommandContext(t.Context(), "haproxy", "-db", "-f", file)
+	haproxy.Stderr = t.Output()
+	if err := haproxy.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = haproxy.Wait() }) // The end of the context kills it.
+	last := netip.AddrPortFrom(holderAddr, ports[len(ports)-1])
+	for deadline := time.Now().Add(30 * time.Second); network.Connect(t.Context(), last.String()) != nil; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("HAProxy does not listen")
+		}
+	}
+	round := newTestComparer().Compare(t.Context(), holderAddr, netip.Addr{}, ports)
+	for i, tt := range tests {
+		if want := (fsm.PortGrades{Port: ports[i], HTTP: tt.http, Standby: tt.grade, Holder: tt.grade}); round.Ports[i] != want {
+			t.Errorf("bind %q with %q: got %+v, want %+v", tt.options, tt.rules, round.Ports[i], want)
+		}
+	}
+}
+
+// writeCertificate writes the certificate of package httptest and its key to a file in dir, and returns the path.
+func writeCertificate(t *testing.T, dir string) string {
+	s := httptest.NewTLSServer(nil)
+	defer s.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(s.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
+	text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	file := filepath.Join(dir, "site.pem")
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
