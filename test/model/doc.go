@@ -42,4 +42,36 @@
 // the probes from outside, damping, preempt_delay, members that cannot write to the cloud, changes of membership, and tickets
 // queued across a change of leader are left out; drained and stopping are one with failed. Links are
 // cut both ways.
+//
+// # The vote of a pair
+//
+// A second model, in the files vote*.go, checks how the two members of a pair pass the vote. It uses the same explorer, and the
+// real fsm.NextVoteStep and fsm.ChooseVoter. voteraft.go and votelog.go have the rules of hashicorp/raft with real logs, and must
+// be compared with its source when that dependency changes. votesteps.go has what can happen, and votechecks.go has the rules:
+//
+//	V1  no two nodes can commit, so no two can get a ticket (I1 covers the ticket of a former leader)
+//	V2  no committed entry is lost
+//	V3  from every state, if all nodes restart and nothing fails any more, one can be elected and commit
+//	V4  the vote then comes to rest at the standby, whichever member has the address, and the standby can
+//	    restart, be elected and commit without the holder
+//
+// A leader may give the vote, hand over or take the vote at any time. That covers every move of the address, a daemon that stops,
+// and the key being switched off. A node may crash after each write, and a leader may step down at any time. Any request or
+// answer may be lost, which covers cuts in one or both directions. One message at a time may be delayed for any length of time. A
+// third member may join, whether or not the partner has got its vote back.
+//
+// The model allows more than the daemon does, so V1 and V2 do not depend on these guards: a voter may stand without a pre-vote, a
+// node that knows a leader still grants votes, a late TimeoutNow is obeyed even where election.Refuse would stop it, and a partner
+// gets its vote without having the log. V3 and V4 allow only a voter to stand, after a pre-vote.
+//
+// A search visits every state within its bounds on terms, on the length of a log and on the commands in it. Three terms and seven
+// entries let the vote pass to the partner and back. The tests log how many states they visit:
+//
+//	go test -tags full -v -run Vote ./test/model
+//
+// TestVoteMutants breaks one rule at a time, and logs the shortest history that goes wrong. With two members, the only voter that
+// remains after a vote is taken is the leader, so the mutant that does not wait for the remaining voters needs the third member.
+//
+// Snapshots, the removal of a member, `buoy recover` and lost disks are left out. V3 says that an election can succeed, and not
+// how long it takes.
 package model

@@ -33,6 +33,8 @@ type graph[S stated, M move] struct {
 	fair []int32
 	// edges counts the steps that change something.
 	edges int
+	// broken is the state at which the search has ended, if a rule is broken.
+	broken int32
 }
 
 // violation is a broken rule, and the shortest way to it in words.
@@ -74,6 +76,7 @@ func explore[S stated, M move](
 	var found *violation
 	for at := int32(0); int(at) < len(g.states) && found == nil; at++ {
 		s := g.states[at]
+		g.broken = at
 		if rule := check(s); rule != "" {
 			return g, &violation{rule, g.trace(at)}
 		}
