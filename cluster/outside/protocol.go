@@ -70,7 +70,7 @@ func detectProtocol(ctx context.Context, at netip.AddrPort, site string, header 
 	defer conn.Close()
 	defer interruptWith(ctx, conn)()
 	p = Protocol{ProxyHeader: header, TLS: true}
-	stream, err := request{Protocol: p, site: site}.openStream(conn)
+	stream, err := request{Protocol: p, site: site}.openStream(ctx, conn)
 	record, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case notTLS && beginsLikeHTTP(record.RecordHeader):

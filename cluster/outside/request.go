@@ -57,15 +57,15 @@ func (r request) send(ctx context.Context, to netip.AddrPort, connected func()) 
 	}
 	defer conn.Close()
 	defer interruptWith(ctx, conn)()
-	if err := r.exchange(conn); err != nil && !isAlert(err) {
+	if err := r.exchange(ctx, conn); err != nil && !isAlert(err) {
 		return fsm.GradeConnection, false
 	}
 	return fsm.GradeAnswer, false
 }
 
 // exchange sends the request on conn. It returns an error if there is no answer, or one with a status of 500 or more.
-func (r request) exchange(conn net.Conn) error {
-	stream, err := r.openStream(conn)
+func (r request) exchange(ctx context.Context, conn net.Conn) error {
+	stream, err := r.openStream(ctx, conn)
 	if err != nil || !r.HTTP {
 		return err
 	}
@@ -90,7 +90,7 @@ func (r request) exchange(conn net.Conn) error {
 }
 
 // openStream sends the PROXY header and makes the TLS handshake, as far as the protocol has them.
-func (r request) openStream(conn net.Conn) (io.ReadWriter, error) {
+func (r request) openStream(ctx context.Context, conn net.Conn) (io.ReadWriter, error) {
 	if r.ProxyHeader {
 		if _, err := io.WriteString(conn, localProxyHeader); err != nil {
 			return nil, err
@@ -101,7 +101,7 @@ func (r request) openStream(conn net.Conn) (io.ReadWriter, error) {
 	}
 	// The certificate is not verified: nothing secret is sent, and a host check watches the certificates.
 	secure := tls.Client(conn, &tls.Config{ServerName: r.site, InsecureSkipVerify: true})
-	return secure, secure.Handshake()
+	return secure, secure.HandshakeContext(ctx)
 }
 
 // formatHost returns the Host header. It does not depend on where the request goes, so that both balancers apply the same rules.
