@@ -42,7 +42,12 @@ func (n *Manager) awaitLogAt(ctx context.Context, id string) (c fsm.Contact, err
 	goal := n.Raft.LastIndex()
 	waitErr := n.WaitUntil(ctx, n.NameOf(id)+" does not have the log", func() bool {
 		c, err = n.Peers.Probe(ctx, id, n.AddressOf(id))
-		return err != nil || c.Term == n.Raft.CurrentTerm() && c.LastIndex >= goal
+		if err != nil || c.Term == n.Raft.CurrentTerm() && c.LastIndex >= goal {
+			return true
+		}
+		// After a failure, raft sends the missing entries only with the next entry, or a second later.
+		err = n.Await(ctx, n.Raft.Barrier(replica.ApplyTimeout), replica.ApplyTimeout)
+		return err != nil
 	})
 	return c, errors.Join(waitErr, err)
 }
