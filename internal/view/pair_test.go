@@ -74,7 +74,8 @@ func TestStatusOfAPair(t *testing.T) {
 			[]change{silenceHolder(fsm.Comparison{HolderFails: true})}, view.HealthDegraded, healthy, "nor does it serve its clients",
 		},
 		"the holder alone": {
-			[]change{leaveHolderAlone}, view.HealthWarning, lb2Lost,
+			[]change{leaveHolderAlone},
+			view.HealthWarning, lb2Lost,
 			`which serves its clients, until lb2, which has the vote, is back; start buoy on lb2 with "sudo systemctl start buoy" ` +
 				"or, if lb2 is gone for good, not just cut off:\n  buoy recover",
 		},
