@@ -74,8 +74,7 @@ func (s *Setup) printPairLimits() {
 What a pair gives up (all of it: /usr/share/doc/buoy/docs/pair.md):
   - While the standby is down, nothing can move the address, or move it back.
   - If both fail and the wrong one returns, the site may need "buoy recover".
-  - A lost holder costs 2 s, not 0.2 s, and a cut can cause one needless move.
-`)
+  - A lost holder costs 2 s, not 0.2 s, and a cut can cause one needless move.`)
 }
 
 // planPairKey returns the text of the existing buoy.yaml with `pair: true`, and prints the change. It returns "" if the file has
@@ -95,10 +94,10 @@ func (s *Setup) planPairKey(m *facts) (string, error) {
 	s.printPairLimits()
 	edited, err := m.config.AddPair()
 	if manualReason := cmp.Or(s.checkConfigIsEditable(m.config), err); manualReason != nil {
-		s.printText("buoy does not change %s: %v.\nSet this value:\n\n    pair: true\n\nThen run:\n\n    sudo buoy reload", s.Config, manualReason)
+		s.printText("\nbuoy does not change %s: %v.\nSet this value:\n\n    pair: true\n\nThen run:\n\n    sudo buoy reload", s.Config, manualReason)
 		return "", errNothingChanged
 	}
-	s.printText("%s needs:\n\n%s", s.Config, diffLines(m.config.Source, edited))
+	s.printText("\n%s needs:\n\n%s", s.Config, diffLines(m.config.Source, edited))
 	return edited, nil
 }
 
