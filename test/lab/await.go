@@ -72,7 +72,7 @@ func (w *World) undamp(ctx context.Context) error {
 	if best == nil || holder == nil || best == holder {
 		return nil
 	}
-	s, err := holder.Status(ctx)
+	s, err := w.leaderBeside(holder).Status(ctx)
 	if err != nil {
 		return nil // it is not buoy, or busy
 	}

@@ -82,6 +82,11 @@ func (w *World) add(ctx context.Context, b *Balancer) (err error) {
 	if err := b.makeHost(); err != nil {
 		return err
 	}
+	if w.opts.Pair {
+		if err := b.addPublicAddress(); err != nil {
+			return err
+		}
+	}
 	b.disk, err = newDisk(ctx, filepath.Join(b.Dir, "disk"))
 	if err != nil {
 		return err
@@ -254,14 +259,14 @@ func (b *Balancer) StopDaemon(ctx context.Context) error {
 
 // HangDaemon freezes the daemon with all its children.
 func (b *Balancer) HangDaemon() {
-	b.harm("daemon of "+b.Name+" hung", func() { b.cond.Daemon = false })
+	b.harm("daemon of "+b.Name+" hung", func() { b.cond.Daemon, b.cond.Hung = false, true })
 	b.signalDaemon(syscall.SIGSTOP)
 }
 
 // ResumeDaemon ends what HangDaemon began.
 func (b *Balancer) ResumeDaemon() {
 	b.signalDaemon(syscall.SIGCONT)
-	b.cond.Daemon = b.daemon.Running()
+	b.cond.Daemon, b.cond.Hung = b.daemon.Running(), false
 	b.world.Note("daemon of "+b.Name+" goes on", Cause{MayMove: true})
 }
 

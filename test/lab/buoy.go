@@ -66,7 +66,10 @@ preempt: {{.Preempt}}
 {{- if .Impatient}}
 restart_grace: 0s
 {{- end}}
-{{- if .Bridge}}
+{{- if .Pair}}
+pair: true
+{{- end}}
+{{- if or .Bridge .Pair}}
 ports: [80]
 {{- end}}
 floating_ips: [{{.IP}}{{if .Second}}, "{{.Second}}"]
@@ -105,7 +108,7 @@ func (Buoy) Prepare(ctx context.Context, b *Balancer) error {
 	err := buoyConfig.Execute(&text, map[string]any{
 		"ID": b.Name, "Address": b.ip, "Preempt": !w.opts.NoPreempt, "Dir": b.Dir, "Socket": b.socket(), "Priority": b.Priority,
 		"Timing": timing, "IP": FloatingIP, "Second": second, "API": apiURL, "Verify": w.opts.verify(), "HAProxy": b.haproxySocket(),
-		"Witness": b.witness, "Impatient": w.opts.Impatient, "Bridge": w.opts.Bridge,
+		"Witness": b.witness, "Impatient": w.opts.Impatient, "Bridge": w.opts.Bridge, "Pair": w.opts.Pair,
 	})
 	return errors.Join(err,
 		os.WriteFile(filepath.Join(b.Dir, "secret"), w.secret, 0o600),
@@ -228,10 +231,14 @@ func (Buoy) AtRest(ctx context.Context, w *World, holder *Balancer) error {
 
 // contentWith compares what the balancer's daemon says with the truth.
 func (b *Balancer) contentWith(s view.Status, holder *Balancer) error {
-	if s.Raft.Leader != holder.Name && holder.cond.API { // leadership follows the address, if it can write there
+	leader := b.world.leaderBeside(holder)
+	if s.Raft.Leader != leader.Name && leader.cond.API { // A member that cannot write does not lead.
 		return fmt.Errorf("leader is %q", s.Raft.Leader)
 	}
-	if b == holder && len(s.Addresses) > 0 && s.Addresses[0].State != view.AddressClaimed {
+	if leader != holder && s.Raft.Voters != 1 {
+		return fmt.Errorf("the pair has %d voters", s.Raft.Voters)
+	}
+	if (b == holder || b == leader) && len(s.Addresses) > 0 && s.Addresses[0].State != view.AddressClaimed {
 		return fmt.Errorf("the address is %s", s.Addresses[0].State)
 	}
 	for _, other := range b.world.Balancers {
@@ -245,7 +252,7 @@ func (b *Balancer) contentWith(s view.Status, holder *Balancer) error {
 			return fmt.Errorf("%s is not a member", other.Name)
 		case other == holder && m.State != view.StateMaster:
 			return fmt.Errorf("%s is %s", other.Name, m.State)
-		case b == holder && m.Eligible != other.cond.fit():
+		case b == leader && m.Eligible != other.cond.fit():
 			return fmt.Errorf("%s is %s: %s", other.Name, m.State, m.Reason)
 		}
 	}

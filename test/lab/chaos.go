@@ -21,11 +21,13 @@ const (
 	// from that.
 	calmEvery = 12
 	calmFor   = 15 * time.Second
+	// In a pair, one round in longEvery lasts longer than the bound of P2, so that the judge sees who serves without the other.
+	longEvery = 5
 )
 
 // Chaos causes random faults, up to two at a time, for total. What happens
-// depends only on the seed; the exact times also depend on the machine.
-func (l *Lab) Chaos(ctx context.Context, total time.Duration) error {
+// depends only on the seed; the exact times also depend on the machine. With pair, each world has two balancers that are a pair.
+func (l *Lab) Chaos(ctx context.Context, total time.Duration, pair bool) error {
 	began := time.Now()
 	var errs error
 	faults := 0
@@ -36,6 +38,9 @@ func (l *Lab) Chaos(ctx context.Context, total time.Duration) error {
 			Balancers: []int{3, 3, 5}[r.IntN(3)],
 			Assign:    []time.Duration{0, 200 * time.Millisecond, time.Second}[r.IntN(3)],
 			Pauses:    []time.Duration{randomPause(r)},
+		}
+		if pair {
+			o.Pair, o.Balancers = true, 2
 		}
 		l.say("\n%6s leg %d: %d balancers, the cloud takes %v", since(began), leg+1, o.Balancers, o.Assign)
 		n, err := l.leg(ctx, o, r, min(legLength, total-time.Since(began)))
@@ -110,7 +115,11 @@ func (l *Lab) round(ctx context.Context, w *World, r *rand.Rand) (faults int, er
 			return len(scenes), err
 		}
 	}
-	if err := pause(ctx, time.Duration(r.Int64N(int64(4*time.Second)))); err != nil {
+	lasts := time.Duration(r.Int64N(int64(4 * time.Second)))
+	if w.opts.Pair && r.IntN(longEvery) == 0 {
+		lasts += settle + w.opts.Assign
+	}
+	if err := pause(ctx, lasts); err != nil {
 		return len(scenes), err
 	}
 	for i, s := range slices.Backward(scenes) {

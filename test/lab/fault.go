@@ -37,6 +37,8 @@ type Fault struct {
 	Own bool
 	// Moves: the address has to leave its holder. The judge decides whether it may.
 	Moves bool
+	// StaysInPair: the holder falls silent and goes on serving. In a pair, Stays then applies instead of Moves.
+	StaysInPair bool
 	// Stays: the address must not leave its holder.
 	Stays bool
 	// Stepped: it needs a daemon whose wall clock can be stepped (package variant).

@@ -154,7 +154,7 @@ func daemonFaults() []Fault {
 			Note:    "It has a ticket (750 ms), and the next leader waits until it expires. Its HAProxy is dead, so no client is served.",
 			Begin:   killAsking,
 			End: func(ctx context.Context, s *Scene) error {
-				return errors.Join(s.Victim.StartDaemon(ctx), s.Victim.StartHAProxy(ctx))
+				return errors.Join(s.leaderBeside(s.Victim).StartDaemon(ctx), s.Victim.StartHAProxy(ctx))
 			},
 		},
 		{
@@ -163,7 +163,7 @@ func daemonFaults() []Fault {
 			End:   startDaemon,
 		},
 		{
-			Key: "daemon-hung", Title: "daemon hung (SIGSTOP)", Note: serves, Shared: true, Moves: true,
+			Key: "daemon-hung", Title: "daemon hung (SIGSTOP)", Note: serves, Shared: true, Moves: true, StaysInPair: true,
 			Begin: func(_ context.Context, s *Scene) error { s.Victim.HangDaemon(); return nil },
 			End:   func(_ context.Context, s *Scene) error { s.Victim.ResumeDaemon(); return nil },
 		},
@@ -192,7 +192,7 @@ func daemonFaults() []Fault {
 	}
 }
 
-// killAsking kills the holder's HAProxy, and its daemon while that waits for the cloud's answer.
+// killAsking kills the holder's HAProxy, and the leader's daemon while that waits for the cloud's answer.
 func killAsking(ctx context.Context, s *Scene) error {
 	s.Note("requests to move the address hang", Cause{Rough: true})
 	s.Cloud.Inject(dotest.Fault{Method: "POST", Path: assignPath, Effect: dotest.Hang})
@@ -206,6 +206,6 @@ func killAsking(ctx context.Context, s *Scene) error {
 		return err
 	}
 	s.struck = clock.Boottime()
-	s.Victim.KillDaemon()
+	s.leaderBeside(s.Victim).KillDaemon()
 	return nil
 }

@@ -118,28 +118,38 @@ func cloudFaults() []Fault {
 // outdated is how long after a move buoy takes an answer that names the former holder for an old one.
 const outdated = 30 * time.Second
 
+// addStranger returns a new droplet outside of the cluster. If one stranger took the address twice in a short time, buoy would
+// take the second theft for an outdated answer.
+func (w *World) addStranger() int {
+	w.thieves++
+	id := stranger + w.thieves
+	w.Cloud.AddDroplet(dotest.Droplet{ID: id, Name: fmt.Sprint("thief", w.thieves), Region: region})
+	return id
+}
+
 // lateWrite makes the cloud accept a request late, long after its leader was replaced: the
 // address then points at a balancer whose daemon is dead, until the new leader looks.
 func lateWrite(key string, late time.Duration) Fault {
 	return Fault{
 		Key: key, Title: fmt.Sprintf("cloud: a deposed leader's request arrives %.0f s late", late.Seconds()), Hold: time.Second, Long: late + outdated,
 		Begin: func(ctx context.Context, s *Scene) error {
-			s.Note(fmt.Sprintf("a request of %s is held up for %v", s.Victim.Name, late), Cause{MayMove: true, Rough: true})
+			leader := s.leaderBeside(s.Victim)
+			s.Note(fmt.Sprintf("a request of %s is held up for %v", leader.Name, late), Cause{MayMove: true, Rough: true})
 			s.later(func() {
 				s.Cloud.ClearFaults()
 				s.Smooth("no request is held up", Cause{MayMove: true})
 			})
-			s.Cloud.Inject(dotest.Fault{Method: "POST", Path: assignPath, Node: s.Victim.Name, Delay: late, Count: 1})
+			s.Cloud.Inject(dotest.Fault{Method: "POST", Path: assignPath, Node: leader.Name, Delay: late, Count: 1})
 			before := len(s.Cloud.Writes(time.Time{}))
-			// Drift makes the holder write.
-			if err := s.Cloud.Steal(FloatingIP, stranger); err != nil {
+			// Drift makes the leader write.
+			if err := s.Cloud.Steal(FloatingIP, s.addStranger()); err != nil {
 				return err
 			}
 			if err := s.awaitWrites(ctx, before+1); err != nil {
 				return err
 			}
-			s.Victim.KillDaemon()
-			if err := pause(ctx, late); err != nil {
+			leader.KillDaemon()
+			if err := pause(ctx, late); err != nil || s.opts.Pair { // A pair has no new leader.
 				return err
 			}
 			landed := clock.Boottime()
@@ -150,7 +160,7 @@ func lateWrite(key string, late time.Duration) Fault {
 				return nil
 			})
 		},
-		End: func(ctx context.Context, s *Scene) error { return s.Victim.StartDaemon(ctx) },
+		End: func(ctx context.Context, s *Scene) error { return s.leaderBeside(s.Victim).StartDaemon(ctx) },
 	}
 }
 
@@ -166,7 +176,7 @@ func drift(key, title string, after time.Duration) Fault {
 			}
 			s.Note("another client moves the address", Cause{Drift: true})
 			s.struck = clock.Boottime()
-			if err := s.Cloud.Steal(FloatingIP, stranger); err != nil {
+			if err := s.Cloud.Steal(FloatingIP, s.addStranger()); err != nil {
 				return err
 			}
 			return s.awaitFit(ctx)
@@ -211,7 +221,7 @@ func paused() Fault {
 				return errors.New("the address has moved in spite of buoy pause")
 			}
 			s.Smooth("buoy resume", Cause{MayMove: true})
-			return errors.Join(s.Others[1].Buoy(ctx, "resume"), s.awaitFit(ctx), s.Victim.StartHAProxy(ctx))
+			return errors.Join(s.Others[len(s.Others)-1].Buoy(ctx, "resume"), s.awaitFit(ctx), s.Victim.StartHAProxy(ctx))
 		},
 	}
 }

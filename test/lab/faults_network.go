@@ -63,7 +63,7 @@ func networkFaults() []Fault {
 			},
 		},
 		{
-			Key: "leader-alone", Title: "holder cut from its peers, not from the cloud", Moves: true, Hold: cutOff,
+			Key: "leader-alone", Title: "holder cut from its peers, not from the cloud", Moves: true, StaysInPair: true, Hold: cutOff,
 			Note: "HAProxy there keeps serving.",
 			Begin: func(_ context.Context, s *Scene) error {
 				s.cut(s.Victim.Name+" cut from its peers", func() {

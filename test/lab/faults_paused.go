@@ -42,31 +42,32 @@ func pausedFaults() []Fault {
 	}}
 }
 
-// pauseFailover freezes the holder, which leads, while it moves the address away, as its HAProxy has died.
+// pauseFailover freezes the leader while it moves the address away from the holder, whose HAProxy has died.
 func (s *Scene) pauseFailover(ctx context.Context, d time.Duration) error {
 	holder := s.Holder()
 	if holder == nil {
 		return errors.New("no member holds the address")
 	}
 	holder.KillHAProxy()
-	if err := s.freeze(ctx, holder, d); err != nil {
+	if err := s.freeze(ctx, s.leaderBeside(holder), d); err != nil {
 		return err
 	}
 	return errors.Join(s.awaitFit(ctx), holder.StartHAProxy(ctx), s.AwaitRest(ctx))
 }
 
-// pauseRepair freezes the holder while it takes the address back from a stranger.
+// pauseRepair freezes the leader while it takes the address back from a stranger.
 func (s *Scene) pauseRepair(ctx context.Context, d time.Duration) error {
 	holder := s.Holder()
 	if holder == nil {
 		return errors.New("no member holds the address")
 	}
-	log, err := holder.followLog()
+	leader := s.leaderBeside(holder)
+	log, err := leader.followLog()
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	if err := s.steal(stranger); err != nil {
+	if err := s.steal(s.addStranger()); err != nil {
 		return err
 	}
 	noticed, cancel := context.WithTimeout(ctx, restBound)
@@ -80,7 +81,7 @@ func (s *Scene) pauseRepair(ctx context.Context, d time.Duration) error {
 			return fmt.Errorf("no member notices the drift: %w", err)
 		}
 	}
-	if err := s.freeze(ctx, holder, d); err != nil {
+	if err := s.freeze(ctx, leader, d); err != nil {
 		return err
 	}
 	return errors.Join(s.awaitFit(ctx), s.AwaitRest(ctx))
@@ -94,7 +95,8 @@ func (s *Scene) pauseWrite(ctx context.Context, d time.Duration) error {
 	if holder == nil {
 		return errors.New("no member holds the address")
 	}
-	log, err := holder.followLog()
+	leader := s.leaderBeside(holder)
+	log, err := leader.followLog()
 	if err != nil {
 		return err
 	}
@@ -116,9 +118,9 @@ func (s *Scene) pauseWrite(ctx context.Context, d time.Duration) error {
 	if err := pause(ctx, 3*farAway+time.Duration(s.chance.Int64N(int64(farAway)))); err != nil {
 		return err
 	}
-	holder.HangDaemon()
+	leader.HangDaemon()
 	err = pause(ctx, d)
-	holder.ResumeDaemon()
+	leader.ResumeDaemon()
 	s.Switch.Heal()
 	s.Smooth("the cloud is fast to reach", Cause{MayMove: true})
 	return errors.Join(err, s.awaitFit(ctx), holder.StartHAProxy(ctx), s.AwaitRest(ctx))

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -20,6 +21,8 @@ const releaseWithoutProbes = "18e01466"
 type Outside struct {
 	Plays   []string // none: all
 	Short   bool
+	Pair    bool // play the table for two machines
+	Trials  int  // of each row of that table
 	Cost    bool // play nothing, and compare the cost at rest with the last release
 	AtOnce  int
 	Docs    string // folder of benchmarks.md
@@ -28,7 +31,7 @@ type Outside struct {
 
 // Outside plays faults on the way of clients. After a run of all plays, it writes the table into benchmarks.md.
 func (l *Lab) Outside(ctx context.Context, o Outside) error {
-	trials, err := public.Trials(o.Plays, o.Short)
+	trials, err := o.selectTrials()
 	if err != nil {
 		return usagef("%v", err)
 	}
@@ -55,21 +58,37 @@ func (l *Lab) Outside(ctx context.Context, o Outside) error {
 		return side.CompareCost(ctx)
 	}
 	l.say("%d trials of about a minute, %d at a time", len(trials), o.AtOnce)
-	if err := side.Run(ctx, trials); err != nil || o.Short || len(o.Plays) > 0 {
-		return err
+	err = side.Run(ctx, trials)
+	if o.Pair && ctx.Err() == nil {
+		l.say("\n%s", public.PairTable(trials))
+		err = errors.Join(err, public.JudgePairSpeed(trials))
 	}
-	return publishOutside(o, trials)
+	switch {
+	case err != nil || o.Short || len(o.Plays) > 0:
+		return err
+	case o.Pair:
+		return o.publishTable("pair", public.PairTable(trials), fmt.Sprintf("make outside ARGS='--pair --trials %d'", o.Trials))
+	}
+	return o.publishTable("outside", public.Table(trials), "make outside")
 }
 
-func publishOutside(o Outside, trials []public.Trial) error {
+func (o Outside) selectTrials() ([]public.Trial, error) {
+	if o.Pair {
+		return public.PairTrials(o.Plays, o.Trials)
+	}
+	return public.Trials(o.Plays, o.Short)
+}
+
+// publishTable writes a table into a block of benchmarks.md, with the command that has measured it.
+func (o Outside) publishTable(block string, table []byte, command string) error {
 	file := filepath.Join(o.Docs, "benchmarks.md")
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	table := fmt.Appendf(public.Table(trials), "\nMeasured on %s with buoy %s on %d cores, %d sites at a time, by `make outside`.\n",
-		time.Now().UTC().Format(time.DateOnly), o.Version, machine().Cores, o.AtOnce)
-	if text, err = report.Update(text, "outside", table); err != nil {
+	table = fmt.Appendf(table, "\nMeasured on %s with buoy %s on %d cores, %d sites at a time, by `%s`.\n",
+		time.Now().UTC().Format(time.DateOnly), o.Version, machine().Cores, o.AtOnce, command)
+	if text, err = report.Update(text, block, table); err != nil {
 		return err
 	}
 	return os.WriteFile(file, text, 0o644)

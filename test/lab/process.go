@@ -24,6 +24,10 @@ func startOn(h *wire.Host, nice int, log *os.File, env []string, argv ...string)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(os.Environ(), env...)
 	return sandbox.StartProcess(cmd, func() error {
+		// The hosts inherit the lab's niceness, so that `nice` can put them ahead of other work on the machine.
+		if raw, err := unix.Getpriority(unix.PRIO_PROCESS, 0); err == nil && h != nil {
+			nice += 20 - raw // The system call returns 20 less the niceness.
+		}
 		if err := schedule(unix.SCHED_NORMAL, 0); err != nil {
 			return err
 		}

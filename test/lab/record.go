@@ -186,7 +186,7 @@ func (w *World) History() (checker.History, []string) {
 // room for a busy machine.
 func (w *World) setup() checker.Setup {
 	s := checker.Setup{
-		System: w.system.Key(), Seed: w.opts.Seed, Assign: w.opts.Assign,
+		System: w.system.Key(), Seed: w.opts.Seed, Pair: w.opts.Pair, Assign: w.opts.Assign,
 		Settle: cmp.Or(w.opts.Settle, settle), Detect: cmp.Or(w.opts.Detect, detect), Repair: w.opts.repair(),
 		Cause: cause, Minority: ticket.Lifetime + 2*time.Second,
 	}

@@ -140,6 +140,9 @@ func (l *Lab) part(ctx context.Context, number int, p Part) (suffered int, err e
 		if err != nil {
 			return 0, err
 		}
+		if o.Pair && f.StaysInPair {
+			f.Moves, f.Stays, f.Hold = false, true, max(f.Hold, brief)
+		}
 		faults = append(faults, f)
 		o.Stepped = o.Stepped || f.Stepped
 		upgraded = upgraded || f.Upgraded

@@ -31,6 +31,8 @@ type Options struct {
 	Balancers int
 	// Witness adds a member that only votes.
 	Witness bool
+	// Pair gives the balancers, of which there must be two, `pair: true` and public addresses.
+	Pair bool
 	// Assign is how long the cloud takes to move the address.
 	Assign time.Duration
 	// Seed is the seed of all random choices.
@@ -81,6 +83,8 @@ type World struct {
 
 	// rough counts the conditions under which no time limit applies.
 	rough int
+	// thieves counts the calls of addStranger.
+	thieves int
 
 	cleanup []func()
 	closing sync.Once
@@ -91,6 +95,9 @@ type World struct {
 func NewWorld(ctx context.Context, o Options, s System) (*World, error) {
 	if o.Balancers < 1 || o.Balancers > 9 {
 		return nil, usagef("found %d balancers; allowed: 1..9", o.Balancers)
+	}
+	if o.Pair && (o.Balancers != 2 || o.Witness) {
+		return nil, usagef("a pair has two balancers and no witness")
 	}
 	ctx, cancel := context.WithTimeout(ctx, restBound)
 	defer cancel()

@@ -86,6 +86,7 @@ func runCommand(f *flags) *cobra.Command {
 	o := lab.Options{}
 	c.Flags().IntVar(&o.Balancers, "balancers", 3, "with named faults: how many balancers")
 	c.Flags().BoolVar(&o.Witness, "witness", false, "with named faults: add a witness")
+	c.Flags().BoolVar(&o.Pair, "pair", false, "with named faults and --balancers 2: the balancers are a pair")
 	c.Flags().BoolVar(&o.Equal, "equal", false, "with named faults: the same priority for all")
 	c.Flags().DurationSliceVar(&o.Pauses, "pauses", nil, `with named faults: how long "paused" freezes daemons, such as 0.1s,60s`)
 	c.Flags().StringVar(&o.Timing, "timing", "lan", "with named faults: buoy's timing")
@@ -175,14 +176,16 @@ func spinCommand() *cobra.Command {
 
 func chaosCommand(f *flags) *cobra.Command {
 	total := 30 * time.Minute
+	var pair bool
 	c := &cobra.Command{
 		Use: "chaos", Short: "Cause random faults, up to two at a time, and judge the result", Args: cobra.NoArgs,
 		Example: "  buoy-lab chaos --for 10m --seed 42",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Chaos(ctx, total) })
+			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Chaos(ctx, total, pair) })
 		},
 	}
 	c.Flags().DurationVar(&total, "for", total, "how long")
+	c.Flags().BoolVar(&pair, "pair", false, "two balancers that are a pair, instead of three or five")
 	return c
 }
 
@@ -232,7 +235,10 @@ func outsideCommand(f *flags) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&o.Short, "short", false, "only a few plays")
+	c.Flags().BoolVar(&o.Pair, "pair", false, "play the table for two machines, or its named rows")
+	c.Flags().IntVar(&o.Trials, "trials", 3, "with --pair: trials of each row and system")
 	c.Flags().BoolVar(&o.Cost, "cost", false, "play nothing, and compare the cost at rest with the last release")
+	c.MarkFlagsMutuallyExclusive("pair", "short")
 	c.Flags().IntVar(&o.AtOnce, "at-once", 6*runtime.NumCPU(), "how many sites run at a time")
 	c.Flags().StringVar(&o.Docs, "docs", "docs", "folder of benchmarks.md")
 	c.Flags().StringVar(&o.Version, "buoy-version", "", "what to call the daemon under test")

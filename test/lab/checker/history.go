@@ -34,6 +34,8 @@ type Setup struct {
 	System string // "buoy", "keepalived (usual)", …
 	Seed   uint64
 	Nodes  []string // the balancers at the start
+	// Pair says that the members have `pair: true`.
+	Pair bool
 	// Assign is how long the cloud takes to move the address.
 	Assign time.Duration
 	// Settle (P2): how long after the last change of conditions the address may be
@@ -79,7 +81,8 @@ type Truth struct {
 type Condition struct {
 	Serving bool // its HAProxy answers
 	Daemon  bool // its daemon runs and is neither stopped nor hung
-	Voter   bool // it counts for the majority
+	Hung    bool // its daemon is frozen, so that its port neither answers nor refuses
+	Voter   bool // it counts for the majority; in a pair, it is a member
 	API     bool // its own token and droplet work: it could claim
 }
 

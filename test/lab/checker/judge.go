@@ -46,6 +46,7 @@ func Judge(h History) []Violation {
 	c.repeats()
 	c.targets()
 	c.causes()
+	c.thefts()
 	c.losses()
 	c.shares()
 	return c.verdict()
@@ -83,6 +84,9 @@ func newCourt(h History) *court {
 	c.spells = spellsOf(h)
 	c.moves = movesOf(h)
 	c.proof = c.prove()
+	if h.Setup.Pair {
+		c.notePair()
+	}
 	return c
 }
 

@@ -67,7 +67,7 @@ func (c *court) members(leads []Sample) {
 				delete(joined, a.Member) // once is enough
 			}
 		}
-		if s.Voters < len(joined) {
+		if s.Voters < len(joined) && (!c.Setup.Pair || len(joined) != 2 || s.Voters != 1) {
 			c.complain("P7", s.At, "leader %s counts %d voters, and %d members have joined", s.Node, s.Voters, len(joined))
 		}
 	}

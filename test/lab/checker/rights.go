@@ -154,7 +154,7 @@ func (c *court) masters() {
 			}
 		}
 		for _, other := range reigns {
-			if both := min(m.until, other.until) - m.At; other.Node != m.Node && both > lag {
+			if both := min(m.until, other.until) - m.At; other.Node != m.Node && both > c.allowedOverlap(other.Node, m.At) {
 				c.complain("P1", m.At, "%s is MASTER, and %s is for %v more", m.Node, other.Node, round(both))
 			}
 		}

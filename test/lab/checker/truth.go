@@ -10,12 +10,13 @@ import (
 type spell struct {
 	Truth
 	until time.Duration
+	pair  pairState
 }
 
 func spellsOf(h History) []spell {
 	spells := make([]spell, len(h.Truth))
 	for i, t := range h.Truth {
-		spells[i] = spell{t, h.End}
+		spells[i] = spell{Truth: t, until: h.End}
 		if i+1 < len(h.Truth) {
 			spells[i].until = h.Truth[i+1].At
 		}
@@ -141,7 +142,7 @@ func (c *court) calms() []calm {
 	for i := 0; i < len(c.spells); {
 		first := c.spells[i]
 		until := first.until
-		for i++; i < len(c.spells) && sameConditions(first.Truth, c.spells[i].Truth); i++ {
+		for i++; i < len(c.spells) && sameConditions(first.Truth, c.spells[i].Truth) && slices.Equal(first.fit(), c.spells[i].fit()); i++ {
 			until = c.spells[i].until
 		}
 		if fit := first.fit(); !first.Rough && len(fit) > 0 {

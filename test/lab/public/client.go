@@ -21,7 +21,7 @@ const (
 	clientPort = 443
 )
 
-// client asks for a page ten times a second, each time on a new connection.
+// client asks for a page ten or twenty times a second, each time on a new connection.
 type client struct {
 	mu     sync.Mutex
 	served []time.Time // when the requests began that got an answer, in any order
@@ -31,8 +31,12 @@ type client struct {
 // which must not hide the fault.
 func (s *site) startClient() *client {
 	c := &client{}
+	interval := requestInterval
+	if s.Pair {
+		interval = pairRequestInterval
+	}
 	s.wg.Go(func() {
-		for clock.Sleep(s.ctx, requestInterval) == nil {
+		for clock.Sleep(s.ctx, interval) == nil {
 			s.wg.Go(func() { c.request(s) })
 		}
 	})

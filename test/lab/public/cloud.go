@@ -72,7 +72,7 @@ func (s *site) startCloud() {
 }
 
 func (s *site) newDigitalOcean() cloud {
-	fake := dotest.New(dotest.Options{Latency: dotest.Fixed(MoveTime), Limits: dotest.Limits{Hour: 1 << 30, Minute: 1 << 30}})
+	fake := dotest.New(dotest.Options{Latency: dotest.Fixed(s.moveTime()), Limits: dotest.Limits{Hour: 1 << 30, Minute: 1 << 30}})
 	s.cleanup = append(s.cleanup, fake.Close)
 	fake.AddToken("lab", token, dotest.AssignScopes()...)
 	for _, m := range s.machines {
@@ -91,7 +91,7 @@ func (s *site) newDigitalOcean() cloud {
 
 func (s *site) newHetzner() cloud {
 	fake := hetznertest.New()
-	fake.SetLatency(MoveTime)
+	fake.SetLatency(s.moveTime())
 	fake.AddToken("lab", token)
 	for _, m := range s.machines {
 		fake.AddServer(int64(m.id), m.private)

@@ -21,6 +21,10 @@ func (s *site) startDaemons() error {
 	for _, m := range s.balancers() {
 		m.startHAProxy()
 	}
+	if s.keepalived && s.Pair {
+		s.startKeepalivedPair()
+		return s.failure()
+	}
 	if s.keepalived {
 		for _, m := range s.balancers() {
 			m.startKeepalived()
@@ -69,6 +73,9 @@ func (m *machine) writeBuoyConfig() {
 	if m.witness {
 		m.write("buoy.yaml", 0o644, text+fmt.Sprintf("node: {id: %s, listen: %s, data_dir: %s/data, role: witness}\n", m.name, m.private, m.folder))
 		return
+	}
+	if m.Pair {
+		text += "pair: true\n"
 	}
 	monitor := "127.0.0.1"
 	if m.Container {
@@ -181,7 +188,11 @@ func (m *machine) startKeepalived() {
 	if err != nil {
 		m.fail(err)
 	}
+	m.runKeepalived()
+	m.pause(time.Second) // so that no backup becomes master first
+}
+
+func (m *machine) runKeepalived() {
 	m.daemon = m.start(m.host, 0, m.path("daemon.log"), []string{"no_proxy=*"}, "keepalived", "-n", "-l", "-P",
 		"-f", m.path("keepalived.conf"), "-p", m.path("keepalived.pid"), "-r", m.path("vrrp.pid"))
-	m.pause(time.Second) // so that no backup becomes master first
 }

@@ -69,6 +69,9 @@ func (s *site) holder() (id int) {
 // judge returns what buoy has done wrong in t.
 func (t Trial) judge() error {
 	p := t.Play
+	if p.setup.Pair {
+		return t.judgePair()
+	}
 	within := p.within
 	if p.onlyByAPI && t.Network == Hetzner {
 		within = byAPI

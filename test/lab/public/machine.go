@@ -145,6 +145,7 @@ frontend www
   bind %s
   backlog 16
   monitor-uri /buoy-health
+  %s
   http-response set-header X-Served-By %s
   default_backend app
 
@@ -158,12 +159,20 @@ func (m *machine) startHAProxy() {
 		arrival := m.arrival()
 		binds = fmt.Sprintf("%[1]s:80,%[1]s:443,%[2]s:80,%[2]s:443,127.0.0.1:80", arrival, m.private)
 	}
-	m.write("haproxy.cfg", 0o644, fmt.Sprintf(haproxyConfig, m.folder, binds, m.name, backend))
+	redirect := ""
+	if m.Redirects {
+		redirect = "http-request redirect scheme https if { dst_port 80 }"
+	}
+	m.write("haproxy.cfg", 0o644, fmt.Sprintf(haproxyConfig, m.folder, binds, redirect, m.name, backend))
 	host := m.host
 	if m.Container {
 		host = m.container
 	}
-	m.haproxy = m.start(host, 0, m.path("haproxy.log"), nil, sandbox.FindHAProxy(), "-db", "-f", m.path("haproxy.cfg"))
+	program := sandbox.FindHAProxy()
+	if m.Pair && m.keepalived {
+		program = m.linkHAProxy()
+	}
+	m.haproxy = m.start(host, 0, m.path("haproxy.log"), nil, program, "-db", "-f", m.path("haproxy.cfg"))
 }
 
 // arrival returns the address of the machine at which the packets for floatingIP arrive.

@@ -43,6 +43,10 @@ type Play struct {
 	// compared says that keepalived plays it too, for the table.
 	compared bool
 	short    Network // on which the short run plays it
+
+	// pairSite and givenUp are for a pair: see pairRow.
+	pairSite pairSite
+	givenUp  bool
 }
 
 func pullHoldersCable(s *site) { s.lb(1).pullCable() }

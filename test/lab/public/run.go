@@ -77,6 +77,9 @@ func Trials(names []string, short bool) (trials []Trial, err error) {
 			}
 		}
 	}
+	if short && len(names) == 0 {
+		trials = append(trials, listShortPairTrials()...)
+	}
 	return trials, nil
 }
 
@@ -161,10 +164,17 @@ func (s *site) play(t *Trial) error {
 		t.Play.prepare(s)
 		s.pause(preparedFor)
 	}
+	if s.Pair && s.holder() != s.lb(1).id {
+		return errors.New("lb1 has lost the address before the fault")
+	}
 	began := time.Now()
 	stopWatching := s.watch(t)
 	t.Play.fault(s)
-	s.pause(max(watchTime-time.Since(began), moreWatchTime))
+	if s.Pair {
+		s.pause(moreWatchTime)
+	} else {
+		s.pause(max(watchTime-time.Since(began), moreWatchTime))
+	}
 	stopWatching()
 	if c != nil {
 		t.Outage, t.Lasts = c.outage(began, time.Now())

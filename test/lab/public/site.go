@@ -48,6 +48,8 @@ const (
 
 // Setup is what a site has, besides three balancers of equal priority.
 type Setup struct {
+	Pair      bool // there are only two balancers, which buoy makes a pair
+	Redirects bool // port 80 only redirects
 	Preferred bool // lb1 has a higher priority
 	Witness   bool // lb3 only votes, and has no public interface
 	// AnchorOnly: HAProxy does not listen at the machine's own public address.
@@ -61,7 +63,7 @@ type Setup struct {
 	NoClients  bool
 }
 
-// site is three machines, their router, and the internet.
+// site is two or three machines, their router, and the internet.
 type site struct {
 	Setup
 	lab        *Lab
@@ -198,7 +200,11 @@ func (s *site) build() (err error) {
 		ip address add 198.51.100.1/24 dev wan; ip address add 2001:db8:c::1/64 dev wan`, gateway, gatewayIPv6, privateRouter)
 	s.shell(s.internet, `ip address add %s/24 dev wan; ip address add 198.51.100.53/24 dev wan; ip address add %s/64 dev wan
 		ip route add %s via 198.51.100.1; ip route add 2001:db8::/32 via 2001:db8:c::1`, clientIP, clientIPv6, membersNetwork)
-	for number := 1; number <= 3; number++ {
+	last := 3
+	if s.Pair {
+		last = 2
+	}
+	for number := 1; number <= last; number++ {
 		if err := s.addMachine(number); err != nil {
 			return err
 		}
@@ -208,6 +214,14 @@ func (s *site) build() (err error) {
 		s.startCloud()
 	}
 	return s.failure()
+}
+
+// moveTime returns how long the cloud of this site takes to move an address.
+func (s *site) moveTime() time.Duration {
+	if s.Pair {
+		return pairMoveTime
+	}
+	return MoveTime
 }
 
 // balancers returns the machines that are no witness.

@@ -109,7 +109,12 @@ func (h *Host) AddAddress(link string, prefix netip.Prefix) error {
 // Route sends what is bound for dst to via, from now on and instead of where it went
 // before. The default route is 0.0.0.0/0.
 func (h *Host) Route(dst netip.Prefix, via netip.Addr) error {
-	err := h.nl.RouteReplace(&netlink.Route{Dst: ipNet(dst.Masked()), Gw: via.AsSlice()})
+	return h.RouteFrom(netip.Addr{}, dst, via)
+}
+
+// RouteFrom is like Route, and makes source the address from which the host sends on that route.
+func (h *Host) RouteFrom(source netip.Addr, dst netip.Prefix, via netip.Addr) error {
+	err := h.nl.RouteReplace(&netlink.Route{Src: source.AsSlice(), Dst: ipNet(dst.Masked()), Gw: via.AsSlice()})
 	if err != nil {
 		return fmt.Errorf("host %s: route %v via %v: %w", h.Name, dst, via, err)
 	}
