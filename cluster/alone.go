@@ -63,6 +63,7 @@ func (l *loop) askCloudIfAlone(now time.Time) {
 		holding, err := l.cfg.Claimer.Holder(ctx, ip)
 		l.postToLoop(func(l *loop) {
 			a.running = false
+			hinted := hinted && l.hint.Load() != nil // The hint may be from before the machine lost its whole network.
 			switch {
 			case err == nil && holding.Instance != l.cfg.Member.Instance:
 				l.confirmedAloneAt.Store(nil)

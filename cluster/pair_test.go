@@ -200,6 +200,20 @@ func TestHolderAloneWithoutTheAPI(t *testing.T) {
 	}
 }
 
+func TestHolderThatIsCutOffFromEverythingDoesNotBecomeMasterAgain(t *testing.T) {
+	bubble(t, func(t *testing.T, w *world) {
+		withHints(w)
+		w.formPair().loseMachine("lb2")
+		w.cloud.holderTime.Store(int64(time.Hour))
+		time.Sleep(3 * time.Second) // The first question is under way, and the hint from before it names lb1.
+		w.cloud.failHints("lb1", errShared)
+		time.Sleep(7 * time.Second)
+		if state := w.nodes["lb1"].statusOf("lb1").State; state == view.StateMaster {
+			t.Error("lb1 is MASTER")
+		}
+	})
+}
+
 func TestRestartsOfAPairMoveNothingAndRunNoHook(t *testing.T) {
 	inPair(t, func(t *testing.T, w *world, _ *site) {
 		before := len(w.cloud.writes())
@@ -423,7 +437,8 @@ func TestVoteRestsAtAStandbyThatClientsDoNotReach(t *testing.T) {
 		w.awaitPair("lb1", "lb2", 5*time.Second)
 		time.Sleep(15 * time.Second) // for the probes to become steady
 		term := w.leader().replica.Raft.CurrentTerm()
-		p.set("lb1", firewallShut)
+		w.cloud.holderTime.Store(int64(200 * time.Millisecond))
+		p.set("lb1", noRoute)
 		w.awaitPair("lb2", "lb1", 15*time.Second)
 		w.stays(10 * time.Second)
 		if elections := w.leader().replica.Raft.CurrentTerm() - term; elections != 1 {
