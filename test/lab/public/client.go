@@ -19,6 +19,8 @@ const (
 	requestTimeout  = 900 * time.Millisecond // less than the time after which TCP tries again
 	// clientPort is not the port of the health check. The site speaks plain HTTP there too.
 	clientPort = 443
+	// firstClientPort is where the client's own ports begin.
+	firstClientPort = 10000
 )
 
 // client asks for a page ten or twenty times a second, each time on a new connection.
@@ -72,8 +74,10 @@ func (s *site) dial(timeout time.Duration) (conn net.Conn, err error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	addresses := s.addresses()
+	// No port is used twice. The router would send the connection to where it has sent the last one from that port.
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: firstClientPort + int(s.connections.Add(1))}}
 	err = s.internet.Do(func() (err error) {
-		conn, err = new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(addresses[len(addresses)-1], clientPort).String())
+		conn, err = dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(addresses[len(addresses)-1], clientPort).String())
 		return err
 	})
 	return conn, err

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
@@ -75,6 +76,7 @@ type site struct {
 	machines         []*machine
 	cloud            cloud
 	fabric           fabric
+	connections      atomic.Int32 // how many the clients have begun
 
 	ctx     context.Context // ends when the site is closed
 	wg      sync.WaitGroup
