@@ -114,6 +114,8 @@ func (s *scene) measure(o operation, m *machine) row {
 			allowed = 1
 		}
 	}
+	s.awaitBridgesOff()
+	checkHooks := s.watchHooks(o, m)
 	c, d := newCustomer(s.t, s.deliver), newDownload(s.t, at)
 	began := time.Now()
 	o.do(m)
@@ -122,6 +124,7 @@ func (s *scene) measure(o operation, m *machine) row {
 	c.end()
 	c.done.Wait()
 	seen := row{name, len(c.failed), c.gap, c.moves, d.stop(), 0, ended.Sub(began)}
+	checkHooks()
 	if o.ends {
 		seen.ended = m.stopTook()
 	}
@@ -169,8 +172,12 @@ func (s *scene) rest(after string) {
 				return fmt.Errorf("%s: %s", m.name, out)
 			}
 			a := v.Addresses[0]
+			survivesLoss := v.Raft.Tolerates == 1
+			if s.pair {
+				survivesLoss = v.Raft.Voters == 1 && v.Raft.Leader != a.Holder
+			}
 			switch {
-			case v.Health != view.HealthOK || v.Raft.Tolerates != 1 || a.State != view.AddressClaimed || a.Moving != nil:
+			case v.Health != view.HealthOK || v.Pair != s.pair || !survivesLoss || a.State != view.AddressClaimed || a.Moving != nil:
 				return fmt.Errorf("%s: %s", m.name, m.try("buoy status"))
 			case !m.visitors.Load().page.Load():
 				return fmt.Errorf("%s: the status page is not open", m.name)

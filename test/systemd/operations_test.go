@@ -11,11 +11,13 @@ import (
 
 // operation is something that operators do, or that happens, in an ordinary month.
 type operation struct {
-	name  string
-	do    func(m *machine)
-	down  bool // HAProxy on m is down meanwhile: then requests may fail
-	moves bool // away from m
-	ends  bool // the daemon on m ends: on an own network, the address leaves it then, too
+	name    string
+	do      func(m *machine)
+	down    bool // HAProxy on m is down meanwhile: then requests may fail
+	moves   bool // away from m
+	ends    bool // the daemon on m ends: on an own network, the address leaves it then, too
+	unpairs bool // the machines are no pair meanwhile
+	stops   bool // the daemons are stopped, not restarted: then the hooks for STOP run
 }
 
 // operations returns what is done to the holder.
@@ -32,11 +34,11 @@ func (s *scene) operations() []operation {
 		{name: "all daemons stopped at once, and started", do: func(*machine) {
 			each(s.machines, "systemctl stop buoy")
 			each(s.machines, "systemctl start buoy")
-		}, ends: true},
+		}, ends: true, stops: true},
 		{name: "a new secret", do: func(*machine) { s.renewSecret() }},
 		{name: "drained for a while", do: func(m *machine) {
 			m.run("buoy drain")
-			m.until("it has given the address away", "buoy status", m.name+"     DRAINED")
+			m.until("it has given the address away", "buoy status | tr -d '*' | tr -s ' '", m.name+" DRAINED")
 			m.run("buoy undrain")
 		}, moves: true},
 	}

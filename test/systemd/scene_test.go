@@ -22,6 +22,12 @@ const nextToken = "dop_v1_fedcba9876543210fedcba9876543210fedcba9876543210fedcba
 func onDigitalOcean(t *testing.T, latency time.Duration) (*scene, *dotest.Server) {
 	t.Helper()
 	s := newScene(t)
+	return s, s.bootOnDigitalOcean(latency)
+}
+
+func (s *scene) bootOnDigitalOcean(latency time.Duration) *dotest.Server {
+	t := s.t
+	t.Helper()
 	cloud := newCloud(t)
 	cloud.SetLatency(dotest.Fixed(latency))
 	s.certificate, s.first, s.deliver = serveAPI(t, router, cloud.API()), apiToken, toDroplet(cloud)
@@ -34,7 +40,7 @@ func onDigitalOcean(t *testing.T, latency time.Duration) (*scene, *dotest.Server
 	for _, m := range s.machines {
 		m.ip("address add " + anchor.String() + "/16 dev lo")
 	}
-	return s, cloud
+	return cloud
 }
 
 // onHetzner boots three servers, which have to carry the address themselves.

@@ -82,10 +82,11 @@ func (m *machine) needsASite() {
 	m.run("cp site.cfg /etc/haproxy/haproxy.cfg; systemctl restart haproxy")
 }
 
-// scene is three fresh machines with a site, which are to become a cluster.
+// scene is three fresh machines with a site, which are to become a cluster, or two that are to become a pair.
 type scene struct {
 	t           *testing.T
 	root        string // what the machines boot from
+	pair        bool
 	machines    []*machine
 	first       answer   // to what setup asks first on the first machine
 	certificate string   // of the cloud's API; "": no cloud
@@ -111,7 +112,11 @@ func newScene(t *testing.T) *scene {
 // boot starts the machines with Debian's haproxy.cfg, a site, and the package in root's home.
 func (s *scene) boot() {
 	s.t.Helper()
-	for i := range 3 {
+	size := 3
+	if s.pair {
+		size = 2
+	}
+	for i := range size {
 		m := bootMachine(s.t, s.root, i+1)
 		m.plug()
 		s.machines = append(s.machines, m)
@@ -133,10 +138,14 @@ func (s *scene) boot() {
 func (s *scene) setUp() {
 	s.t.Helper()
 	answers := []answer{s.first, apiToken, {question: codeQuestion}, yes}
+	command, status, formed := "sudo buoy setup", "buoy status", "voters  3 of 3 answer"
+	if s.pair {
+		command, status, formed = command+" --pair", status+" --json", `"pair": true`
+	}
 	var codes []string
 	for i, m := range s.machines {
 		hidden := m.watchProcesses(answers)
-		shown := m.types("apt install ./buoy_*.deb && sudo buoy setup", answers...)
+		shown := m.types("apt install ./buoy_*.deb && "+command, answers...)
 		hidden()
 		m.fits(shown)
 		if i == len(s.machines)-1 {
@@ -158,7 +167,7 @@ func (s *scene) setUp() {
 		answers = []answer{{question: codeQuestion, text: code + "@" + address, secret: true, shown: s.certificate == ""}, yes}
 	}
 	for _, m := range s.machines {
-		m.until("all vote", "buoy status", "voters  3 of 3 answer")
+		m.until("all are members", status, formed)
 		m.hidesSecrets(codes)
 		m.isSetUp()
 	}
