@@ -89,7 +89,8 @@ func (s *scene) watchHooks(o operation, target *machine) (check func()) {
 				continue
 			}
 			if slices.ContainsFunc(ran, func(line string) bool { return line != ">"+state && (!o.stops || line != state+">STOP") }) {
-				s.t.Errorf("%s on %s: %s stays %s, but has run hooks for %q", o.name, target.name, m.name, state, ran)
+				s.t.Errorf("%s on %s: %s stays %s, but has run hooks for %q:\n%s", o.name, target.name, m.name, state, ran,
+					m.try("journalctl --no-pager --unit buoy --lines 30 --output short-precise"))
 			}
 		}
 	}
