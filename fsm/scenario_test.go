@@ -104,6 +104,7 @@ func (s *scenario) view() View {
 		_, why := Eligible(*c)
 		s.shown[why.Code] = true
 	}
+	ExemptFromVote(v)
 	return JudgeReach(v, s.time(0))
 }
 
@@ -149,6 +150,8 @@ func (s *scenario) place() string {
 //	unserved lb1                   the balancer there refuses clients
 //	drained|undrained lb1  /  faults lb1=2  /  moves 5 [ip=A] (recent ones, by faults)
 //	pin lb1 [ip=A]  /  refused lb1 [ip=A]  /  away [ip=A]  /  back [ip=A]  /  pause  /  resume
+//	pair lb2                       all members have `pair: true`, and only lb2 votes
+//	round lb2 standby=2 holder=0   lb2 compares itself with the holder, with these grades at a port that it has reached before
 //	transfer [lb1]
 //	next [open=lb2] [at=lb1]       the step for the first address, with an open order, and once the cloud has shown it there
 //
@@ -240,6 +243,16 @@ func (s *scenario) command(words, args []string, options map[string]string) (ans
 		}
 	case "away", "back":
 		a.Away = words[0] == "away"
+	case "pair":
+		for _, each := range s.members {
+			each.Member.Pair, each.Voter = true, each == c
+		}
+	case "round":
+		grade := func(of string) Grade { return Grade(options[of][0] - '0') }
+		round := Round{Way: ProbeFloatingIP, Ports: []PortGrades{{Port: 443, HTTP: true, Standby: grade("standby"), Holder: grade("holder")}}}
+		v := s.view()
+		v.Proofs = []Proof{{IP: a.IP, Kind: ProbeFloatingIP, Port: 443, Member: a.Holder}}
+		s.members[a.Holder].Comparison = s.members[a.Holder].Comparison.AddRound(round, v, args[0], 0)
 	case "pause", "resume":
 		s.v.Paused = words[0] == "pause"
 	case "demand", "trial", "record", "excuse", "status":

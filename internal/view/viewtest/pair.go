@@ -9,7 +9,7 @@ import (
 // Pair returns the leader's view of a healthy pair: lb1 has the address, and lb2 has the vote. The caller may change the result,
 // and must then call Complete.
 func Pair(now time.Time) view.Status {
-	s := newHealthyStatus(now, "hetzner")
+	s := newHealthyStatus(now, "cloud")
 	s.Pair, s.Members, s.Backends = true, s.Members[:2], nil
 	s.Members[0].Voter = false
 	s.Successors = []string{"lb2"}
