@@ -76,8 +76,10 @@ func (s *Setup) changeHAProxy(ctx context.Context, m *facts, p *plan) error {
 	if m.haproxy == nil || len(p.haproxy.Ports) == 0 {
 		return nil
 	}
-	defer s.printIfSlow("waiting for HAProxy to reload")()
-	if err := m.haproxy.Apply(ctx, p.haproxy); err != nil {
+	stopNotice := s.printIfSlow("waiting for HAProxy to reload")
+	err := m.haproxy.Apply(ctx, p.haproxy)
+	stopNotice()
+	if err != nil {
 		return err
 	}
 	if len(p.haproxy.Added) > 0 {
@@ -158,8 +160,9 @@ func (s *Setup) createCluster(ctx context.Context, m *facts, p *plan) error {
 
 // joinCluster makes this machine a member.
 func (s *Setup) joinCluster(ctx context.Context, m *facts, p *plan) error {
-	defer s.printIfSlow("waiting until %s has the cluster's log, and can vote", m.name)()
+	stopNotice := s.printIfSlow("waiting until %s has the cluster's log, and can vote", m.name)
 	err := s.Client().Join(ctx, s.Join, p.replace, func(string) {})
+	stopNotice()
 	if err != nil {
 		return explainJoin(err)
 	}

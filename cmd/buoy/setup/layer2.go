@@ -114,8 +114,9 @@ func (s *Setup) checkFree(ctx context.Context, iface string, network netip.Prefi
 	case ip == network.Masked().Addr() || !network.Contains(ip.Next()):
 		return fmt.Errorf("%s stands for the whole network, and no machine can have it", ip)
 	}
-	defer s.printIfSlow("asking the network who has %s", ip)()
+	stopNotice := s.printIfSlow("asking the network who has %s", ip)
 	mac, holder, err := s.Machine.findHolder(ctx, iface, ip)
+	stopNotice()
 	if err != nil || mac == "" || s.TakeOver {
 		return err
 	}

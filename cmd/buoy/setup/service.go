@@ -74,7 +74,7 @@ func (e *unitError) Error() string { return fmt.Sprintf("%s does not start: %v",
 func (e *unitError) Unwrap() error { return e.err }
 
 // printIfSlow prints what the command waits for, unless the returned function is called within noticeDelay. The caller calls
-// that function when the wait is over.
+// that function when the wait is over, and before it prints anything.
 func (s *Setup) printIfSlow(format string, args ...any) func() {
 	printed := make(chan struct{})
 	slow := time.AfterFunc(noticeDelay, func() {
