@@ -274,6 +274,19 @@ func TestStandbyThatCannotWritePassesTheVote(t *testing.T) {
 	})
 }
 
+func TestPartnerDoesNotInheritARefusedOrder(t *testing.T) {
+	inPair(t, func(t *testing.T, w *world, _ *site) {
+		w.cloud.mu.Lock()
+		w.cloud.reader = "lb2"
+		w.cloud.mu.Unlock()
+		w.nodes["lb1"].fault()
+		w.awaitPair("lb2", "lb1", 5*time.Second)
+		if n := w.cloud.doubts.Load(); n > 0 {
+			t.Errorf("%d claims expected that the refused order might have been carried out", n)
+		}
+	})
+}
+
 func TestPauseAndDrainHoldWhenTheHolderOfAPairIsLost(t *testing.T) {
 	for name, forbid := range map[string]func(*world){
 		"pause": func(w *world) { w.pause() },

@@ -120,6 +120,11 @@ func (l *loop) attributeRefusals(now time.Time) {
 			return ok && !justRefused && !slices.Contains(a.Refused, c.Member.ID)
 		})
 		if !hasTarget && refused != nil && !l.cfg.Local {
+			if o, open := l.replica.State().OpenOrder(a.IP); open && v.IsPair() {
+				// The partner is about to lead. It would take an open order for one that got no answer, and another refusal for a
+				// sign that the address is on its way already. It would then wait 30 s.
+				l.abandonOrder(l.lead.addresses[a.IP], o)
+			}
 			l.reportUnableToWrite(refused)
 			return // the other refusals then say nothing about their targets either
 		}
