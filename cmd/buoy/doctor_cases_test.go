@@ -67,9 +67,9 @@ var doctorCases = []struct {
 	{
 		"a monitor URL where nobody listens", func(p *doctorTest) {
 			p.edit(`monitor: .*`, "monitor: http://127.0.0.99:1/buoy-health")
-			p.expected = "but buoy tests port 1" // by default, ports has that of the monitor URL
+			p.expected = "but buoy.yaml has port 1" // by default, ports has that of the monitor URL
 		},
-		"check haproxy", "data path: GET http://127.0.0.99:1/buoy-health: .* refused", "monitor-uri",
+		"check haproxy", "data path: GET http://127.0.0.99:1/buoy-health: .* refused", "sudo buoy setup",
 	},
 	{
 		"a member that is not reached", func(p *doctorTest) { p.edit(`peers: .*`, "peers: ["+p.lb2.HTTPAddress+"]") },

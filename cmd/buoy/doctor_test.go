@@ -152,7 +152,7 @@ func TestE2EDoctorFindsWhatIsWrong(t *testing.T) {
 		p.edit(`api_url: .*`, "api_url: "+p.apiBehind(24*time.Hour))
 		p.must(p.lb1.StartDaemon(p.Context()))
 		defer func() { _ = p.lb1.Daemon.Stop(p.Context()) }()
-		const warning = "lb1: the clock is 24h0m0s ahead of the API's; timedatectl set-ntp true"
+		const warning = `lb1: the clock is 24h0m0s ahead of the API's; run "sudo timedatectl set-ntp true"`
 		for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 			if status, _ := p.lb1.Buoy(p.Context(), "status"); strings.Contains(status, warning) {
 				break
