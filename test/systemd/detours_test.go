@@ -23,7 +23,7 @@ func TestSetupDetours(t *testing.T) {
 	lb1.run(begin + " --layer2")
 
 	lb2.write("/root/code", codePattern.FindString(lb1.types("sudo buoy invite")))
-	lb2.run("mkdir /etc/ufw; echo ENABLED=yes >/etc/ufw/ufw.conf")
+	lb2.run("mkdir -p /etc/ufw; echo ENABLED=yes >/etc/ufw/ufw.conf")
 	lb2.nft("add table inet firewall; add chain inet firewall input { type filter hook input priority 0; }; add rule inet firewall input tcp dport 7400 drop")
 	const join = "buoy setup --yes --code-file code"
 	const closed = `the others cannot reach this machine on port 7400; open it in ufw with "sudo ufw allow 7400/tcp"`
