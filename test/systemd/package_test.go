@@ -40,6 +40,7 @@ func (m *machine) hasWhatThePageLists() {
 	m.t.Helper()
 	paths := []string{"/usr/share/man/man1/buoy-drain.1.gz", "/usr/share/man/man5/buoy.yaml.5.gz", "/usr/share/bash-completion/completions/buoy"}
 	_, list, _ := strings.Cut(byHand(m.t), "\n## What the packages contain\n")
+	list, _, _ = strings.Cut(list, "\n- ") // The items below the table also name files that setup writes.
 	for _, path := range regexp.MustCompile("`(/[^` ]+)`").FindAllStringSubmatch(list, -1) {
 		paths = append(paths, path[1])
 	}
