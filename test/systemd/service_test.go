@@ -180,8 +180,8 @@ func (m *machine) isWell() {
 	m.t.Helper()
 	m.until("the doctor looks as buoy", "buoy doctor", "cluster web, run by buoy\n")
 	m.until("the probes from outside have worked", "buoy status --json", "working_probes") // The doctor uses up the API's limit.
-	// The two are the fake cloud's plain HTTP, and the lines in haproxy.cfg that the bridge would need.
-	m.until("the doctor finds nothing", "buoy doctor", "\n\n2 warnings, 13 ok\n")
+	// The warning is about the fake cloud's plain HTTP, and the bridge is skipped.
+	m.until("the doctor finds nothing", "buoy doctor", "\n\n1 warning, 1 skipped, 14 ok\n")
 	m.until("only root can become buoy", "runuser --user alice -- buoy doctor", "the daemon runs as buoy: run sudo buoy doctor")
 }
 
