@@ -165,6 +165,7 @@ func TestStandbyThatIsCutOffTakesOnlyWhatHelps(t *testing.T) {
 		w.wantNoHooks("lb1")
 		s.set("lb2", fsm.GradeAnswer)
 		s.set("lb1", fsm.GradeConnection)
+		w.stays(1500 * time.Millisecond) // lb1 has served, and may only be busy.
 		w.awaitPair("lb2", "lb2", 1500*time.Millisecond)
 		// lb1 learns from the cloud that it has lost the address.
 		time.Sleep(askAloneSlowInterval + tickInterval)

@@ -9,6 +9,9 @@ import (
 const (
 	// winsNeeded is in how many rounds in a row the standby of a pair must serve better before it takes the address.
 	winsNeeded = 2
+	// winsNeededAfterServing replaces winsNeeded for a holder that has served since it fell silent, and still accepts
+	// connections. A cut can last for hours, in which a busy holder is sometimes late twice in a row.
+	winsNeededAfterServing = 5
 	// blindSilence is how long the holder must be silent if no request shows that either member serves.
 	blindSilence = 30 * time.Second
 )
@@ -48,17 +51,24 @@ type Comparison struct {
 	// tell.
 	HolderServes, HolderFails bool
 
-	wins    int      // the rounds in a row in which the standby served better
-	reached []uint16 // the ports at which a request has reached the holder
+	wins      int      // the rounds in a row in which the standby served better
+	reached   []uint16 // the ports at which a request has reached the holder
+	hasServed bool     // the holder has served in one of the rounds
+	accepts   bool     // in the last round, the holder accepted a connection wherever the standby did
 }
 
 // MoveHelps reports whether the holder's clients would be better off at the standby.
-func (c Comparison) MoveHelps() bool { return c.wins >= winsNeeded }
+func (c Comparison) MoveHelps() bool {
+	if c.hasServed && c.accepts {
+		return c.wins >= winsNeededAfterServing
+	}
+	return c.wins >= winsNeeded
+}
 
 // AddRound returns c after one more round. standby is the ID of the member that has made the round, and silence is how long the
 // holder has not answered it.
 func (c Comparison) AddRound(r Round, v View, standby string, silence time.Duration) Comparison {
-	next := Comparison{reached: slices.Clone(c.reached)}
+	next := Comparison{reached: slices.Clone(c.reached), hasServed: c.hasServed, accepts: true}
 	if r.Offline {
 		return next
 	}
@@ -77,9 +87,11 @@ func (c Comparison) AddRound(r Round, v View, standby string, silence time.Durat
 		compared = true
 		better = better || g.Standby > g.Holder
 		worse = worse || g.Standby < g.Holder
+		next.accepts = next.accepts && g.Holder >= min(g.Standby, GradeConnection)
 		next.HolderFails = next.HolderFails || g.Holder < max(g.Standby, GradeConnection) || g.HTTP && g.Holder < GradeAnswer
 	}
 	next.HolderServes = compared && !next.HolderFails
+	next.hasServed = next.hasServed || next.HolderServes
 	if !compared {
 		better = r.standbyAnswersEverywhere() || silence >= blindSilence && !self.Report.hasNoServer()
 	}

@@ -22,6 +22,7 @@ func TestComparisonAddRound(t *testing.T) {
 		return []Round{r, r}
 	}
 	win, draw := round(web(80, 2, 0)), round(web(80, 2, 2))
+	late := round(web(80, 2, 1))
 	offline := Round{Way: ProbeFloatingIP, Ports: win.Ports, Offline: true}
 
 	tests := []struct {
@@ -43,6 +44,11 @@ func TestComparisonAddRound(t *testing.T) {
 		{name: "the servers are down for both", proven: []uint16{80}, rounds: twice(web(80, 1, 1)), fails: true},
 		{name: "better on one port, worse on another", proven: []uint16{80, 443}, rounds: twice(web(80, 2, 1), web(443, 1, 2)), fails: true},
 		{name: "port 80 redirects at an unplugged holder", proven: []uint16{80, 443}, rounds: twice(web(80, 2, 2), web(443, 2, 1)), moves: true, fails: true},
+
+		{name: "a holder that has served is late four times", rounds: []Round{draw, late, late, late, late}, fails: true},
+		{name: "a holder that has served is late five times", rounds: []Round{draw, late, late, late, late, late}, moves: true, fails: true},
+		{name: "a holder that has served is lost", rounds: []Round{draw, win, win}, moves: true, fails: true},
+		{name: "an offline round does not undo that it has served", rounds: []Round{draw, offline, late, late}, fails: true},
 
 		{name: "offline rounds are no wins", proven: []uint16{80}, rounds: []Round{offline, offline}},
 		{name: "an offline round ends a series", proven: []uint16{80}, rounds: []Round{win, offline, win}, fails: true},

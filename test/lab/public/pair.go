@@ -57,8 +57,7 @@ var pairRows = []pairRow{
 	{key: "haproxy-killed", title: "HAProxy killed", fault: killHAProxy, moves: 1, blindMoves: 1},
 	{key: "shut-down", title: "holder shut down", fault: func(s *site) { s.lb(1).shutDown() }, moves: 1, blindMoves: 1},
 	{key: "lost", title: "holder lost", fault: loseHolder, moves: 1, blindMoves: 1, short: blindSite},
-	// The short run leaves the cut out, because on an overloaded machine the holder can lose a comparison.
-	{key: "cut", title: "cut", fault: cutMembers, blindMoves: 1},
+	{key: "cut", title: "cut", fault: cutMembers, blindMoves: 1, short: plainSite},
 	{key: "cut-then-lost", title: "cut, then the holder is lost", fault: cutThenLoseHolder, moves: 1, blindMoves: 1, blindGivenUp: true},
 	{key: "unplugged", title: "holder unplugged", fault: func(s *site) { s.lb(1).unplug() }, moves: 1, blindMoves: 1, short: redirectSite},
 	{key: "standby-unplugged", title: "standby unplugged", fault: func(s *site) { s.lb(2).unplug() }, short: loopbackSite},
