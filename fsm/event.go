@@ -94,4 +94,6 @@ type Event struct {
 	Leader string
 	// Priority is this node's effective priority, 1..255.
 	Priority int
+	// Pair says that the cluster is a pair.
+	Pair bool
 }

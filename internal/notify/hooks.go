@@ -50,6 +50,9 @@ func (p Programs) List() []Hook {
 // Hooks runs programs when this node's state changes: every state in order, one program at a
 // time.
 type Hooks struct {
+	// Memo lets a member of a pair restart without running hooks. Set it before Run.
+	Memo Memo
+
 	log hclog.Logger
 
 	// wake tells Run that pending has grown. It has room for one value.
@@ -161,14 +164,35 @@ func (h *Hooks) popEvent() (oldest fsm.Event, ok bool) {
 	return oldest, true
 }
 
-// runHooks runs the hooks for the state of e.
+// runHooks runs the hooks for the state of e. In a pair, it skips them if the previous daemon has run them.
 func (h *Hooks) runHooks(ctx context.Context, e fsm.Event) {
 	hooks, timeout := h.selectHooks(e)
 	env := h.buildEnvironment(e)
 	h.lastState[e.IP] = e.State
-	for _, hook := range hooks {
-		_, _ = h.runHook(ctx, timeout, hook, env, e) // runHook has logged the error.
+	configured := h.listHooks()
+	if e.Pair && e.Was == "" && h.Memo.has(e.State, configured) {
+		h.log.Info("the hooks have run before the restart", "state", e.State)
+		return
 	}
+	memoErr := h.Memo.clear()
+	failed := false
+	for _, hook := range hooks {
+		_, err := h.runHook(ctx, timeout, hook, env, e) // runHook has logged the error.
+		failed = failed || err != nil
+	}
+	if !failed && e.State != fsm.VRRPStop {
+		memoErr = h.Memo.store(e.State, configured)
+	}
+	if memoErr != nil {
+		h.log.Warn("cannot remember which hooks have run", "error", memoErr)
+	}
+}
+
+// listHooks returns all configured hooks.
+func (h *Hooks) listHooks() []Hook {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.programs.List()
 }
 
 // selectHooks returns the hook for the state of e, followed by the notify hook. The notify hook gets the same arguments as

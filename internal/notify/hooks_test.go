@@ -37,6 +37,7 @@ type scripts struct {
 	log testutil.Buffer
 	// restarts is set if a new daemon follows at once.
 	restarts bool
+	memo     Memo
 }
 
 func newScripts(t *testing.T) *scripts {
@@ -101,6 +102,7 @@ func (s *scripts) hooks(p Programs) (h *Hooks, stop func()) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	h.Memo = s.memo
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {

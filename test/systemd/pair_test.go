@@ -15,7 +15,7 @@ import (
 // releaseWithoutPairs is the last release that does not know the key pair.
 const releaseWithoutPairs = "18e01466"
 
-// hookLog has a line for each run of the hooks, such as BACKUP>MASTER. The first line of each daemon has no former state.
+// hookLog has a line for each run of the hooks, such as BACKUP>MASTER. The first line after a stop has no former state.
 const hookLog = "/var/lib/buoy/hooks.log"
 
 // TestMonthOfAPair is the month on two machines that `buoy setup --pair` has set up. Then one of them goes back to a release
@@ -68,8 +68,7 @@ func (s *scene) readHooks(m *machine) []string {
 }
 
 // watchHooks begins to watch the hooks of a pair while o is done to target. The function that it returns wants no hook to have
-// announced another state, unless o is a fault, a move or a stop, or ends the pair. As in any cluster, a new daemon runs the
-// hooks for its state once.
+// run, unless o is a fault, a move or a stop, or ends the pair.
 func (s *scene) watchHooks(o operation, target *machine) (check func()) {
 	s.t.Helper()
 	if !s.pair {
@@ -88,7 +87,7 @@ func (s *scene) watchHooks(o operation, target *machine) (check func()) {
 			if o.down || o.unpairs || movesAddress || o.moves && m == target {
 				continue
 			}
-			if slices.ContainsFunc(ran, func(line string) bool { return line != ">"+state && (!o.stops || line != state+">STOP") }) {
+			if slices.ContainsFunc(ran, func(line string) bool { return !o.stops || line != ">"+state && line != state+">STOP" }) {
 				s.t.Errorf("%s on %s: %s stays %s, but has run hooks for %q:\n%s", o.name, target.name, m.name, state, ran,
 					m.try("journalctl --no-pager --unit buoy --lines 30 --output short-precise"))
 			}
