@@ -32,6 +32,9 @@ func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duratio
 // Demand returns which backends clients use, as far as this node's log says. The caller must not change the result.
 func (n *Node) Demand() fsm.Demand { return n.replica.FSM.Demand() }
 
+// IsStandby reports whether other members have all addresses, as far as this node's log says.
+func (n *Node) IsStandby() bool { return n.replica.FSM.IsStandby(n.cfg.Member.ID) }
+
 func (n *Node) logHealth(r fsm.Report, detect time.Duration) {
 	m, _ := n.self.get()
 	n.logEvent("verdict", "health", r.Health, "priority", r.Priority, "base", m.Priority, "detect", detect)

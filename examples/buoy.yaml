@@ -85,7 +85,8 @@ checks:                             # default: this one; the other kinds are in 
       insecure: false               # true: accept any certificate
       soft_weight: -20              # -253..0; if clients miss a backend that a standby serves; 0 = warn only.
                                     # Moves nothing where priorities are 20 or more apart
-    interval: 200ms                 # 20ms..1h; these four defaults differ by kind
+    # interval: 200ms               # 20ms..1h; these four defaults differ by kind. Unless this is set,
+                                    # a standby checks HAProxy only every 500ms
     timeout: 250ms                  # 10ms..1m; haproxy: 100ms and more, or reloads may fail it
     rise: 2                         # 1..100 successes in a row until it passes
     fall: 2                         # 1..100 failures in a row until it fails

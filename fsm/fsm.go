@@ -57,6 +57,23 @@ func (f *FSM) Demand() Demand {
 	return f.state.Demand
 }
 
+// IsStandby reports whether addresses have holders, and none of them is at the member with this ID or on its way there.
+func (f *FSM) IsStandby(id string) bool {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	for _, c := range f.state.Claims {
+		if c.Holder == id {
+			return false
+		}
+	}
+	for _, o := range f.state.Orders {
+		if o.To == id {
+			return false
+		}
+	}
+	return len(f.state.Claims) > 0
+}
+
 // Name returns the name of the member with this ID, or "" if there is none.
 func (f *FSM) Name(id string) string {
 	f.mu.RLock()

@@ -108,6 +108,9 @@ type Spec struct {
 	Rise     int           // consecutive healthy results until it passes; >= 1
 	Fall     int           // consecutive hard failures until it fails; >= 1
 
+	// StandbyInterval, if it is not zero, replaces Interval while the check passes on a member without an address.
+	StandbyInterval time.Duration
+
 	// Weight is -253..253, as in keepalived's track_script. 0: the node is ineligible while the check fails. Above 0:
 	// added to the priority while it passes. Below 0: added while it fails.
 	Weight int

@@ -173,3 +173,27 @@ func TestChangesAreSignalledAndLoggedOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestAStandbyIsCheckedLessOftenWhileItPasses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &script{answer: func(n int) Result {
+			if n == 3 {
+				return Result{Certain: true}
+			}
+			return good(n)
+		}}
+		spec := fast
+		spec.Checker, spec.StandbyInterval = s, 500*time.Millisecond
+		m := NewMonitor([]Spec{spec}, nil)
+		start := time.Now()
+		m.IsStandby = func() bool { return time.Since(start) < 2*time.Second }
+		ctx, cancel := context.WithTimeout(t.Context(), 2300*time.Millisecond)
+		defer cancel()
+		_ = m.Run(ctx)
+		var at []time.Duration
+		for _, run := range s.runs {
+			at = append(at, run.Sub(start))
+		}
+		expectRuns(t, at, 0, 500, 1000, 1200, 1400, 1500, 2000, 2200)
+	})
+}

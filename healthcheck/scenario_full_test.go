@@ -30,8 +30,8 @@ func TestHungAndAwake(t *testing.T) {
 	o.failsBy(fsm.CauseHung)
 	h.signal(worker, syscall.SIGCONT)
 	o.becomes("ok", ok)
-	if n := o.count(certain); n > 0 {
-		t.Errorf("%d runs were certain of a death that was none", n)
+	if n := o.count(because(fsm.CauseGone)); n > 0 {
+		t.Errorf("%d runs have reported a death that was none", n)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	haproxyName    = "haproxy"         // the name of HAProxy's processes
+	haproxyName    = "haproxy"         // the usual name of HAProxy's processes
 	haproxyService = "haproxy.service" // the systemd service in HAProxy's packages
 )
 
@@ -75,15 +75,21 @@ func readListeners(pid int) []netip.AddrPort {
 // workers.
 func (h *HAProxy) findCandidateWorkers() iter.Seq[proc.Process] {
 	return func(yield func(proc.Process) bool) {
-		if h.worker.isRunning() && h.workerName == haproxyName && !yield(proc.Of(h.worker.pid)) {
+		if h.worker.isRunning() && proc.Of(h.worker.pid).Name() == h.processName && !yield(proc.Of(h.worker.pid)) {
 			return
 		}
-		found := slices.DeleteFunc(proc.All(), func(p proc.Process) bool { return !p.Runs(haproxyName) })
+		found := slices.DeleteFunc(proc.All(), func(p proc.Process) bool { return !p.Runs(h.processName) })
 		slices.SortFunc(found, func(a, b proc.Process) int {
 			return cmp.Or(cmp.Compare(b.Started(), a.Started()), cmp.Compare(b.ID(), a.ID()))
 		})
 		slices.Values(found)(yield)
 	}
+}
+
+// isHAProxy reports whether p is a process of HAProxy, under any name. The PID that a HAProxy in another PID namespace reports
+// may belong to an unrelated process here.
+func isHAProxy(p proc.Process, socket string) bool {
+	return strings.Contains(p.Name(), haproxyName) || configuresSocket(p, socket)
 }
 
 // isSuspended reports whether a signal has suspended the process.

@@ -7,6 +7,9 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Process is the directory of a process or a thread in /proc. Its methods return empty values for what cannot be read, as
@@ -62,6 +65,18 @@ func (p Process) Started() int {
 	}
 	ticks, _ := strconv.Atoi(values[startTimeIndex])
 	return ticks
+}
+
+// ProcessorTime returns how long all threads of the process have run. It needs no access to /proc.
+func (p Process) ProcessorTime() time.Duration {
+	const schedulerClock = 2 // It counts nanoseconds, not ticks.
+	// This is the ID that clock_getcpuclockid(3) returns.
+	clock := int32(^p.ID())<<3 | schedulerClock
+	var t unix.Timespec
+	if p.ID() == 0 || unix.ClockGettime(clock, &t) != nil {
+		return 0
+	}
+	return time.Duration(t.Nano())
 }
 
 // Runnable reports whether the thread is running, or is waiting for a processor or for the disk.

@@ -50,15 +50,14 @@ type Bridge struct {
 	targets   *targets
 	relay     *relay
 
-	switched        chan struct{}                    // signals that the mode has changed
-	clientCame      chan struct{}                    // signals the first client after a quiet period
-	decision        atomic.Pointer[decision]         // written only by runSwitchLoop
-	ports           atomic.Pointer[[]uint16]         // the ports on which HAProxy serves clients
-	localAddrs      atomic.Pointer[[]netip.Addr]     // the local addresses of the floating IPs, as far as they are known
-	clientAddrsMu   sync.Mutex                       // held while clientAddrs changes
-	clientAddrs     atomic.Pointer[[]netip.AddrPort] // where clients connect: each local address with each port
-	heldElsewhere   atomic.Bool                      // other members hold all floating IPs
-	daemonSeesFault atomic.Bool                      // the daemon's checks say that this node cannot serve
+	switched      chan struct{}                    // signals that the mode has changed
+	clientCame    chan struct{}                    // signals the first client after a quiet period
+	decision      atomic.Pointer[decision]         // written only by runSwitchLoop
+	ports         atomic.Pointer[[]uint16]         // the ports on which HAProxy serves clients
+	localAddrs    atomic.Pointer[[]netip.Addr]     // the local addresses of the floating IPs, as far as they are known
+	clientAddrsMu sync.Mutex                       // held while clientAddrs changes
+	clientAddrs   atomic.Pointer[[]netip.AddrPort] // where clients connect: each local address with each port
+	heldElsewhere atomic.Bool                      // other members hold all floating IPs
 }
 
 // New prepares the kernel and gives up all capabilities of this process. It does not use the network. The error is a
@@ -71,13 +70,13 @@ func New(cfg *config.Config, log hclog.Logger) (*Bridge, error) {
 	if err := b.setUpKernel(); err != nil {
 		return nil, errors.Join(&SetupError{err}, b.close())
 	}
-	path, checks := newHAProxyCheckers(cfg.Checks)
+	path, socket, checks := newHAProxyCheckers(cfg.Checks)
 	specs := wiring.Checks(nil, cfg.Checks, nil)
 	for i := range specs { // The detector notices sooner than these checks when clients are affected.
 		specs[i].Interval = max(specs[i].Interval, checkInterval)
 	}
 	b.detector.monitor = healthcheck.NewMonitor(specs, nil)
-	b.detector.haproxy = checks
+	b.detector.haproxy, b.detector.statsSocket = checks, socket
 	b.targets = newTargets(nil, prober{path: path, headerOptional: cfg.Bridge.ClientAddress == config.ClientAddressLost}, log)
 	b.setPorts(slices.Clone(cfg.Ports))
 	isClientAddr := func(a netip.AddrPort) bool { return slices.Contains(*b.clientAddrs.Load(), a) }
@@ -187,7 +186,7 @@ func (b *Bridge) runSwitchLoop(ctx context.Context) {
 		if !b.heldElsewhere.Load() || old.mode != Off {
 			watched = *b.clientAddrs.Load()
 		}
-		reason := b.detector.detectFailure(ctx, watched, old.mode != Off, b.daemonSeesFault.Load())
+		reason := b.detector.detectFailure(ctx, watched, old.mode != Off)
 		next := old.afterCheck(reason != "", len(b.targets.findForPorts(*b.ports.Load()...)) > 0, time.Now())
 		if ctx.Err() != nil {
 			return
@@ -251,7 +250,7 @@ func (b *Bridge) Status() Status {
 	return s
 }
 
-// pollDaemonStatus reads the other balancers and this node's state from the local daemon, until ctx ends. While the daemon
+// pollDaemonStatus reads the other balancers and the holders from the local daemon, until ctx ends. While the daemon
 // does not answer, its last answer stays in effect.
 func (b *Bridge) pollDaemonStatus(ctx context.Context) error {
 	daemon := api.NewLocal(b.cfg.Socket)
@@ -261,8 +260,6 @@ func (b *Bridge) pollDaemonStatus(ctx context.Context) error {
 			peers = rankPeers(s, peers)
 			b.program.setMembers(b.cfg.Node.Advertise.Addr(), peers)
 			b.targets.setPeers(peers)
-			self, _ := s.Member(s.Self)
-			b.daemonSeesFault.Store(self.State == view.StateFault)
 			b.heldElsewhere.Store(!slices.ContainsFunc(s.Addresses, func(ip view.Address) bool {
 				return ip.Holder == s.Self || ip.Holder == ""
 			}))

@@ -42,7 +42,7 @@ var errAlert = errors.New("TLS alert")
 // Probe connects to HAProxy at address as the bridge does, and returns why clients cannot be relayed there: ErrNoHeader,
 // ErrNotServed, or the error of the connection.
 func Probe(ctx context.Context, cfg *config.Config, address netip.AddrPort) error {
-	path, _ := newHAProxyCheckers(cfg.Checks)
+	path, _, _ := newHAProxyCheckers(cfg.Checks)
 	p := prober{path: path, headerOptional: cfg.Bridge.ClientAddress == config.ClientAddressLost}
 	_, err := p.detectDialect(ctx, address, dialect{tls: address.Port() == 443})
 	return err

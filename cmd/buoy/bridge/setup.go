@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,20 +45,21 @@ func Check(cfg *config.Config) error {
 	return nil
 }
 
-// newHAProxyCheckers returns the path of the monitor URL ("/" if there is none), and the checks that query HAProxy itself
-// rather than the servers behind it.
-func newHAProxyCheckers(checks []config.Check) (path string, found []healthcheck.Checker) {
+// newHAProxyCheckers returns the path of the monitor URL ("/" if there is none), the first statistics socket, and the
+// checks that query HAProxy itself rather than the servers behind it.
+func newHAProxyCheckers(checks []config.Check) (path, socket string, found []healthcheck.Checker) {
 	path = "/"
 	for _, c := range checks {
 		if c.HAProxy == nil || c.Weight != 0 || c.Reverse {
 			continue
 		}
 		found = append(found, wiring.Checker(c, nil))
+		socket = cmp.Or(socket, c.HAProxy.Socket)
 		if u, err := url.Parse(c.HAProxy.Monitor); err == nil && u.Path != "" {
 			path = u.RequestURI()
 		}
 	}
-	return path, found
+	return path, socket, found
 }
 
 // resolveLocalAddrs tells the program the local address of each floating IP. The metadata service may not answer yet while

@@ -31,6 +31,9 @@ const (
 // the check retries until the new process answers.
 const minTimeoutForReload = 100 * time.Millisecond
 
+// standbyInterval is the interval of a haproxy check on a member without an address, unless the file sets an interval.
+const standbyInterval = 500 * time.Millisecond
+
 // checkKinds lists the kinds of health checks, in the order in which error messages name them.
 var checkKinds = []string{"haproxy", "http", "tcp", "process", "command"}
 
@@ -99,6 +102,9 @@ func (s *section) readCheck() Check {
 		InitFail: s.readBool("init_fail", false),
 	}
 	check.Timeout = s.readDuration("timeout", cmp.Or(defaults.Timeout, min(check.Interval, MaxTimeout)), MinTimeout, MaxTimeout)
+	if kind == "haproxy" && s.entries["interval"].value == nil {
+		check.StandbyInterval = standbyInterval
+	}
 	s.readCheckTarget(kind, &check)
 	s.validateCheck(&check, kind)
 	return check

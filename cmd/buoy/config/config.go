@@ -131,6 +131,9 @@ type Check struct {
 	Weight            int           // -253..253; with 0, a failure means FAULT
 	Reverse, InitFail bool          // as reverse and init_fail in keepalived
 
+	// StandbyInterval replaces Interval on a member without an address. It is zero if Interval applies there too.
+	StandbyInterval time.Duration
+
 	HAProxy *HAProxyCheck
 	HTTP    *HTTPCheck
 	TCP     *TCPCheck

@@ -64,7 +64,7 @@ func TestMinimalConfigurationGetsTheDefaults(t *testing.T) {
 			TokenFile: "/etc/buoy/do-token", APIURL: "https://api.digitalocean.com/", MetadataURL: "http://169.254.169.254/",
 		}},
 		Checks: []Check{{
-			Name: "haproxy", Interval: 200 * time.Millisecond, Timeout: 250 * time.Millisecond, Rise: 2, Fall: 2,
+			Name: "haproxy", Interval: 200 * time.Millisecond, StandbyInterval: 500 * time.Millisecond, Timeout: 250 * time.Millisecond, Rise: 2, Fall: 2,
 			HAProxy: &HAProxyCheck{Socket: "/run/haproxy/admin.sock", SoftWeight: -20},
 		}},
 		Hooks: Hooks{Timeout: 30 * time.Second},

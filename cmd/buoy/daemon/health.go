@@ -8,6 +8,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck"
+	"github.com/buoy-lb/buoy/internal/clock"
 )
 
 // healthRefreshInterval is how often the output of the checks is updated while their states do not change.
@@ -16,8 +17,6 @@ const healthRefreshInterval = time.Second
 // reportHealth reports every change of a check to the node until ctx ends. Before it reports a new fault, it waits for
 // the bridge to serve the clients.
 func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, br *bridgeState) {
-	tick := time.NewTicker(healthRefreshInterval)
-	defer tick.Stop()
 	var b restartTracker
 	for {
 		statuses := m.Statuses()
@@ -37,7 +36,7 @@ func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, 
 		case <-ctx.Done():
 			return
 		case <-m.Changes():
-		case <-tick.C:
+		case <-time.After(clock.UntilNext(healthRefreshInterval)):
 		case <-again:
 		}
 	}

@@ -18,7 +18,7 @@ func Checks(now, next []config.Check, site func() healthcheck.Site) []healthchec
 		spec := healthcheck.Spec{Name: c.Name}
 		if !slices.ContainsFunc(now, func(old config.Check) bool { return reflect.DeepEqual(old, c) }) {
 			spec = healthcheck.Spec{
-				Name: c.Name, Interval: c.Interval, Timeout: c.Timeout, Rise: c.Rise, Fall: c.Fall,
+				Name: c.Name, Interval: c.Interval, StandbyInterval: c.StandbyInterval, Timeout: c.Timeout, Rise: c.Rise, Fall: c.Fall,
 				Weight: c.Weight, Reverse: c.Reverse, InitFail: c.InitFail, Checker: Checker(c, site),
 			}
 		}
@@ -37,6 +37,9 @@ func Checker(c config.Check, site func() healthcheck.Site) healthcheck.Checker {
 		h.MonitorOptional = c.HAProxy.MonitorOptional
 		h.Site = site
 		h.LifeOnly = site == nil
+		// An operator who has raised timeout or fall wants longer pauses to be tolerated.
+		defaults := config.CheckDefaults["haproxy"]
+		h.QuickHang = c.Timeout == defaults.Timeout && c.Fall <= defaults.Fall
 		return h
 	case c.HTTP != nil:
 		return &healthcheck.HTTP{
