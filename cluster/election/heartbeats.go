@@ -49,3 +49,18 @@ func (h *heartbeatHistory) currentContact(id string) contact {
 	}
 	return contact{id, h.term, h.last, max(h.longestGap, h.previousLongestGap) < h.silenceLimit*3/4}
 }
+
+// Forget deletes the heartbeats of the nodes for which hasLeft returns true, once they have been silent for steadyPeriod. The last
+// leader is kept, because this node may lack the entry that has made it a member.
+func (t *Transport) Forget(hasLeft func(id string) bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, h := range t.members {
+		if hasLeft(id) && id != t.leader && time.Since(h.last) >= steadyPeriod {
+			h.timer.Stop()
+			delete(t.members, id)
+			delete(t.heartbeatSentAt, id)
+			delete(t.lost, id)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -41,6 +42,14 @@ func (w *Warnings) Add(key string, f view.Finding, lasting time.Duration) bool {
 	fresh := w.found[key].Finding != f || w.found[key].until.Before(now)
 	w.found[key] = warning{f, now.Add(lasting)}
 	return fresh
+}
+
+// Forget deletes the warnings that have expired, and the contacts of the nodes for which hasLeft returns true.
+func (w *Warnings) Forget(hasLeft func(id string) bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.found, func(_ string, found warning) bool { return found.until.Before(time.Now()) })
+	maps.DeleteFunc(w.contacts, func(id string, _ fsm.Contact) bool { return hasLeft(id) })
 }
 
 // Current returns the current warnings, sorted by text.

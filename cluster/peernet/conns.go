@@ -2,6 +2,7 @@ package peernet
 
 import (
 	"errors"
+	"maps"
 	"sync"
 	"time"
 )
@@ -77,6 +78,7 @@ func (s *connSet) recordEnd(c *conn) func(serverID string) {
 		return nil
 	}
 	together := time.Since(s.lastStreamEnd[c.peer]) < streamEndWindow
+	maps.DeleteFunc(s.lastStreamEnd, func(_ string, at time.Time) bool { return time.Since(at) >= streamEndWindow })
 	s.lastStreamEnd[c.peer] = time.Now()
 	if !together || s.countStreams(c.peer) > 0 {
 		return nil

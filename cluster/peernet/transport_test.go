@@ -3,9 +3,11 @@ package peernet
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -65,6 +67,65 @@ func TestSnapshotForABusyDisk(t *testing.T) {
 			t.Errorf("installed: %t, %v", resp.Success, err)
 		}
 		<-answered
+	})
+}
+
+// memberList is a raft.ServerAddressProvider whose members a test can change.
+type memberList struct{ sync.Map }
+
+func (m *memberList) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
+	if _, ok := m.Load(id); !ok {
+		return "", errors.New("not a member")
+	}
+	return raft.ServerAddress(id), nil
+}
+
+// countedPipes counts, by address, the streams that have been dialled and closed.
+type countedPipes struct {
+	pipes
+	dialled, closed map[raft.ServerAddress]int
+}
+
+type countedConn struct {
+	net.Conn
+	onClose func()
+}
+
+func (c countedConn) Close() error {
+	c.onClose()
+	return c.Conn.Close()
+}
+
+func (p countedPipes) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	conn, err := p.pipes.Dial(to, timeout)
+	context.AfterFunc(p.ctx, func() { _ = conn.Close() })
+	p.dialled[to]++
+	return countedConn{conn, func() { p.closed[to]++ }}, err
+}
+
+func TestOnlyStreamsToAFormerMemberAreClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		layer := countedPipes{pipes{streams: make(chan net.Conn)}, map[raft.ServerAddress]int{}, map[raft.ServerAddress]int{}}
+		layer.ctx, layer.cancel = context.WithCancel(t.Context())
+		var members memberList
+		trans := Transport(layer, hclog.NewNullLogger())(&members)
+		defer trans.Close()
+		send := func(id raft.ServerID) {
+			go func() { rpc := <-trans.Consumer(); rpc.Respond(&raft.RequestVoteResponse{}, nil) }()
+			if err := trans.RequestVote(id, "", &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, id := range []raft.ServerID{"stays", "leaves"} {
+			members.Store(id, true)
+			send(id)
+		}
+		members.Delete(raft.ServerID("leaves"))
+		time.Sleep(pruneInterval)
+		send("stays")
+		if layer.closed["leaves"] != 1 || layer.closed["stays"] != 0 || layer.dialled["stays"] != 1 {
+			t.Errorf("dialled %v, closed %v", layer.dialled, layer.closed)
+		}
 	})
 }
 
