@@ -3,17 +3,13 @@
 package test
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
-	"syscall"
 	"testing"
 	"time"
 
@@ -27,22 +23,16 @@ const (
 	idleTime   = 30 * time.Second
 )
 
-// TestFigures measures what the README promises and prints it. It asserts no speed:
-// that would make the tests fail on a busy machine.
+// TestFigures measures joins, the status page and the cost at rest. It asserts no speed, because that would make it fail on a
+// busy machine.
 func TestFigures(t *testing.T) {
 	binary := testutil.ReleaseBuoy(t)
-	// Nobody preempts, so that each fault causes one move.
 	s := &story{T: t, w: newWorld(t, binary, []int{150, 100, 50}, false)}
 	for _, n := range s.w.Nodes() {
 		s.must(n.WriteConfig(sandbox.Settings{Priority: n.Settings.Priority, NoPreempt: true})) // timing: lan
 	}
 	s.step("form", 2*bound, form, "lb1")
 
-	t.Logf("%-28s %8s %8s %8s  (ms from the fault to the cloud's acceptance of the new holder's write, %d runs)", "fault", "p50", "p99", "max", figureRuns)
-	s.measure("HAProxy killed", func(_ context.Context, n *sandbox.Node) error { n.HAProxy.Kill(); return nil })
-	s.measure("daemon stopped (SIGTERM)", func(_ context.Context, n *sandbox.Node) error { n.Daemon.Signal(syscall.SIGTERM); return nil })
-	consult(t, s.w)
-	s.readyToWrite()
 	s.joins()
 	s.paints()
 
@@ -53,22 +43,10 @@ func TestFigures(t *testing.T) {
 	t.Logf("binary, stripped: %.1f MB", float64(info.Size())/1e6)
 }
 
-// measure breaks the holder so many times, whoever it is, and mends it again.
-func (s *story) measure(name string, fault func(context.Context, *sandbox.Node) error) {
-	var took []time.Duration
-	for range figureRuns {
-		ctx, cancel := context.WithTimeout(s.Context(), 2*bound)
-		took = append(took, s.once(ctx, fault))
-		cancel()
-	}
-	s.tell(name, took)
-}
-
 // tell prints a line of the table.
 func (s *story) tell(name string, took []time.Duration) {
 	slices.Sort(took)
-	at := func(q float64) float64 { return took[int(q*float64(len(took)-1)+0.5)].Seconds() * 1e3 }
-	s.Logf("%-28s %8.1f %8.1f %8.1f", name, at(0.5), at(0.99), at(1))
+	s.Logf("%-28s %8.1f %8.1f", name, took[(len(took)-1)/2].Seconds()*1e3, took[len(took)-1].Seconds()*1e3)
 }
 
 // joins measures `buoy join`, which returns when the node votes.
@@ -86,7 +64,7 @@ func (s *story) joins() {
 		buoy("join", s.w.Node("lb1").Address)
 		took = append(took, time.Since(began))
 	}
-	s.Logf("%-28s %8s %8s %8s  (ms, %d times)", "from the order to the vote", "p50", "p99", "max", len(took))
+	s.Logf("%-28s %8s %8s  (ms, %d times)", "from the order to the vote", "p50", "max", len(took))
 	s.tell("buoy join", took)
 }
 
@@ -103,73 +81,8 @@ func (s *story) paints() {
 		p.call("Page.navigate", map[string]any{"url": "about:blank"}, nil)
 		p.until("!document.querySelector('h1')")
 	}
-	s.Logf("%-28s %8s %8s %8s  (ms, %d times)", "from the click to the paint", "p50", "p99", "max", len(took))
+	s.Logf("%-28s %8s %8s  (ms, %d times)", "from the click to the paint", "p50", "max", len(took))
 	s.tell("status page", took)
-}
-
-// readyToWrite prints what lies between a node's right to act as leader and the moment at
-// which its first write to the cloud goes to the socket, by the daemons' own logs: the ticket,
-// which is two writes to disk and a round trip, and what buoy adds to it.
-func (s *story) readyToWrite() {
-	type line struct {
-		Message  string `json:"@message"`
-		Boottime int64  `json:"boottime_ns"`
-		T0       int64  `json:"t0_boottime_ns"`
-	}
-	var before, ticket, after, total []time.Duration
-	for _, n := range s.w.Nodes() {
-		data, err := os.ReadFile(n.LogFile())
-		s.must(err)
-		var ready, granted line
-		for text := range bytes.Lines(data) {
-			var l line
-			if json.Unmarshal(text, &l) != nil {
-				continue // HAProxy's, or a panic's
-			}
-			switch {
-			case l.Message == "ready to act as leader":
-				ready, granted = l, line{}
-			case l.Message == "ticket granted" && ready.Boottime > 0:
-				granted = l
-			case l.Message == "write begun" && granted.Boottime > 0:
-				before = append(before, time.Duration(granted.T0-ready.Boottime))
-				ticket = append(ticket, time.Duration(granted.Boottime-granted.T0))
-				after = append(after, time.Duration(l.Boottime-granted.Boottime))
-				total = append(total, time.Duration(l.Boottime-ready.Boottime))
-				ready = line{} // what it writes later is another matter
-			}
-		}
-	}
-	s.Logf("%-28s %8s %8s %8s  (ms, %d times)", "from the lead to the write", "p50", "p99", "max", len(total))
-	for _, part := range []struct {
-		name string
-		took []time.Duration
-	}{{"  until the ticket is asked", before}, {"  the ticket", ticket}, {"  until the write begins", after}, {"  together", total}} {
-		s.tell(part.name, part.took)
-	}
-}
-
-func (s *story) once(ctx context.Context, fault func(context.Context, *sandbox.Node) error) time.Duration {
-	s.must(s.calm(ctx))
-	// At no particular moment between two heartbeats or checks.
-	<-time.After(rand.N(500 * time.Millisecond))
-	old := s.w.Node(s.w.Holder())
-	began := time.Now()
-	s.must(fault(ctx, old))
-	var took time.Duration
-	s.must(sandbox.Poll(ctx, "the order to move the address", func(context.Context) error {
-		for _, w := range s.w.Cloud.Writes(began) {
-			if w.Droplet != old.Droplet && !w.Accepted.IsZero() {
-				took = w.Accepted.Sub(began)
-				return nil
-			}
-		}
-		return fmt.Errorf("none away from %s", old.Name)
-	}))
-	s.must(old.Daemon.Stop(ctx)) // has ended, or is about to, or is restarted afresh
-	s.must(old.StartHAProxy(ctx))
-	s.must(old.StartDaemon(ctx))
-	return took
 }
 
 // calm waits until the holder is confirmed, the others are eligible, and no ticket of a
