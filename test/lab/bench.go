@@ -16,98 +16,143 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/test/lab/report"
+	"github.com/buoy-lb/buoy/test/lab/variant"
 )
 
 // Bench says what `make bench` measures.
 type Bench struct {
+	// Trials is how often each of the main faults is tried. All other faults get a sixth of that.
 	Trials int
 	// Transfers is how many planned transfers are measured.
 	Transfers int
 	Docs      string // folder of benchmarks.md and benchmarks.svg
 	Results   string // file of all figures
 	Version   string // of buoy
+	Command   string // that repeats the run
 	Faults    []string
 	Systems   []string
 	// Quiet and Load are how long nothing is done, and how long all cores are busy.
 	Quiet, Load time.Duration
 }
 
-// passes is how many rounds the trials are split into, with all systems in each round, so
-// that the load of the machine is the same for all.
-const passes = 2
+// mainFaults are the faults of the README.
+var mainFaults = []string{"haproxy-killed", "haproxy-hung", "silent"}
+
+// minorTrials returns how often a fault is tried that is not among the main faults.
+func (b Bench) minorTrials() int { return (b.Trials + 5) / 6 }
 
 // Limits of one trial in a benchmark. What takes longer is called never.
 const (
 	benchBound = 6 * time.Second
 	benchRest  = 8 * time.Second
 	benchStart = 20 * time.Second
-	// benchPhase is the longest period of any system's timers: pidof every 2 s.
-	benchPhase = 2 * time.Second
 )
 
 // contestant is a system and what the tables call it.
 type contestant struct {
 	system     System
 	name, note string
+	// onlyFault, if it is set, is the only fault that the system suffers by default.
+	onlyFault string
+	// optional means that the system runs only if it is named.
+	optional bool
 }
 
 // contestants are in the order of the tables.
 var contestants = []contestant{
-	{Buoy{}, "buoy", "timing: lan, all else at its default"},
-	{Usual, Usual.ID, "keepalived as people run it: VRRPv2, advert 1 s, pidof every 2 s; asks the cloud once"},
-	{Tuned, Tuned.ID, "keepalived well tuned: VRRPv3, advert 100 ms, track_process; asks the cloud once"},
-	{Floor, Floor.ID, "keepalived at its limits (not recommended): VRRPv3, advert 10 ms, priorities 254 to 252"},
+	{system: Buoy{}, name: "buoy", note: "timing: lan, all else at its default"},
+	{system: Tuned, name: "keepalived", note: "keepalived well tuned: VRRPv3, an advert every 100 ms, its best check for each fault"},
+	{system: Floor, name: "at its limits", note: "keepalived with an advert every 10 ms (not recommended)", onlyFault: "silent"},
+	{system: Usual, name: "usual", note: "keepalived with VRRPv2, an advert every second, and pidof every 2 s", optional: true},
+	{system: Released{}, name: releaseWithoutProbes, note: "the last release of buoy", optional: true},
 }
 
-// Bench measures all systems with all faults that they share, and writes the report.
-func (l *Lab) Bench(ctx context.Context, b Bench) error {
+// Released is buoy as it was last released.
+type Released struct{ Buoy }
+
+// Key is "released".
+func (Released) Key() string { return "released" }
+
+// systemFor returns the contestant's best set-up against f.
+func (c contestant) systemFor(f Fault) System {
+	if c.system == Tuned && f.NeedsMonitor {
+		return Tuned.withMonitor()
+	}
+	return c.system
+}
+
+// benchFaults returns the faults that the benchmark measures, the main faults first.
+func benchFaults() []Fault {
+	var main, minor []Fault
+	for _, f := range Faults() {
+		switch {
+		case slices.Contains(mainFaults, f.Key):
+			main = append(main, f)
+		case (f.Shared || f.Own) && f.Moves:
+			minor = append(minor, f)
+		}
+	}
+	twoLost := Fault{
+		Key: "two-lost", Title: "two of three machines lost", Shared: true, Moves: true,
+		Begin: func(_ context.Context, s *Scene) error { return errors.Join(s.Others[0].Unplug(), s.Victim.Unplug()) },
+		End:   func(_ context.Context, s *Scene) error { return errors.Join(s.Others[0].Plug(), s.Victim.Plug()) },
+	}
+	return slices.Concat(main, minor, []Fault{twoLost})
+}
+
+// validate returns an error for a name or a number that does not exist.
+func (b Bench) validate() error {
+	if b.Trials < 1 {
+		return usagef("found %d trials; allowed: 1 or more", b.Trials)
+	}
 	for _, key := range b.Systems {
 		if !slices.ContainsFunc(contestants, func(c contestant) bool { return c.system.Key() == key }) {
-			return usagef("no system %q; allowed: buoy, usual, tuned, floor", key)
+			return usagef("no system %q; allowed: buoy, tuned, floor, usual, released", key)
 		}
 	}
 	for _, key := range b.Faults {
-		if f, err := FindFault(key); err != nil || !f.measured() && !slices.Contains(plannedKeys(), key) {
+		if !slices.ContainsFunc(benchFaults(), func(f Fault) bool { return f.Key == key }) && !slices.Contains(plannedKeys(), key) {
 			return usagef("no fault %q that is measured", key)
 		}
 	}
-	r := report.Results{
-		Date: time.Now().UTC().Truncate(time.Second), Version: b.Version, Seed: l.Seed, Command: "make bench",
-		Machine: machine(), Trials: b.Trials,
-	}
-	for _, c := range contestants {
-		r.Systems = append(r.Systems, report.System{Key: c.system.Key(), Name: c.name, Note: c.note})
-	}
-	var faults []Fault
-	for _, f := range Faults() {
-		if f.measured() && chosen(b.Faults, f.Key) {
-			faults = append(faults, f)
-			r.Faults = append(r.Faults, report.Fault{Key: f.Key, Title: f.Title, Note: f.Note, Shared: f.Shared})
-		}
-	}
-	began := time.Now()
-	for pass := range passes {
-		for _, c := range contestants {
-			if !chosen(b.Systems, c.system.Key()) {
-				continue
-			}
-			trials := (b.Trials + passes - 1 - pass) / passes
-			l.say("\n%6s pass %d: %s, %d trials of each fault", since(began), pass+1, c.name, trials)
-			one := contest{lab: l, bench: b, system: c.system, results: &r, chance: rand.New(rand.NewPCG(l.Seed, uint64(pass)))}
-			if err := one.run(ctx, faults, trials); err != nil {
-				return fmt.Errorf("%s: %w", c.name, err)
-			}
-		}
-	}
-	if err := l.planned(ctx, b, &r); err != nil {
-		return fmt.Errorf("planned moves: %w", err)
-	}
-	report.Table(r, l.Out)
-	return Publish(r, b.Docs)
+	return nil
 }
 
-// measured reports whether the benchmark includes f, for all systems or for buoy alone.
-func (f Fault) measured() bool { return (f.Shared || f.Own) && f.Moves }
+// Bench measures the systems under the faults, without a fault and at rest, and writes the report.
+func (l *Lab) Bench(ctx context.Context, b Bench) error {
+	if err := b.validate(); err != nil {
+		return err
+	}
+	c := &contest{lab: l, bench: b, chance: rand.New(rand.NewPCG(l.Seed, 0)), results: &report.Results{
+		Date: time.Now().UTC().Truncate(time.Second), Version: b.Version, Seed: l.Seed, Command: b.Command, Machine: machine(),
+	}}
+	for _, one := range contestants {
+		if key := one.system.Key(); slices.Contains(b.Systems, key) || len(b.Systems) == 0 && !one.optional {
+			c.contestants = append(c.contestants, one)
+			c.results.Systems = append(c.results.Systems, report.System{Key: key, Name: one.name, Note: one.note})
+		}
+	}
+	if slices.Contains(b.Systems, Released{}.Key()) {
+		dir, err := os.MkdirTemp("", "buoy-lab-")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = os.RemoveAll(dir) }()
+		c.released = filepath.Join(dir, "buoy")
+		l.say("building the release %s", releaseWithoutProbes)
+		if err := variant.BuildRelease(ctx, l.Root, releaseWithoutProbes, c.released); err != nil {
+			return err
+		}
+	}
+	if err := c.run(ctx); err != nil {
+		return err
+	}
+	if err := l.planned(ctx, b, c.results); err != nil {
+		return fmt.Errorf("planned moves: %w", err)
+	}
+	report.Table(*c.results, l.Out)
+	return Publish(*c.results, b.Docs)
+}
 
 func chosen(keys []string, key string) bool {
 	return len(keys) == 0 || slices.Contains(keys, key)

@@ -35,7 +35,7 @@ func (b Bench) plannedMoves() []plannedMove {
 			_, err := s.Try(ctx, f, benchBound, restBound)
 			return nil, err
 		}
-		moves = append(moves, plannedMove{f.Key, f.Title, b.Trials, f.Upgraded, do})
+		moves = append(moves, plannedMove{f.Key, f.Title, b.minorTrials(), f.Upgraded, do})
 	}
 	return slices.DeleteFunc(moves, func(m plannedMove) bool { return m.times == 0 || !chosen(b.Faults, m.key) })
 }

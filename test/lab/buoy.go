@@ -29,6 +29,9 @@ import (
 // Options.Verify says otherwise: the least that its configuration allows.
 const verifyInterval = 5 * time.Second
 
+// defaultVerify is buoy's default for that interval.
+const defaultVerify = 30 * time.Second
+
 func (o Options) verify() time.Duration { return cmp.Or(o.Verify, verifyInterval) }
 
 // repair is how soon buoy has to see that the address was moved away: by the hint of the

@@ -5,197 +5,138 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
+	"slices"
 	"time"
 
-	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/test/lab/report"
 )
 
-// contest is one system's share of a benchmark.
+// contest is one run of the benchmark.
 type contest struct {
-	lab     *Lab
-	bench   Bench
-	system  System
-	results *report.Results
-	chance  *rand.Rand
-	world   *World
+	lab         *Lab
+	bench       Bench
+	contestants []contestant
+	released    string // the program of the last release, if it takes part
+	results     *report.Results
+	chance      *rand.Rand
 }
 
-// run has the system suffer every fault so many times, and then nothing.
-func (c *contest) run(ctx context.Context, faults []Fault, trials int) error {
-	defer func() { c.world.Close() }()
-	if err := c.renew(ctx); err != nil {
-		return err
-	}
-	for _, f := range faults {
-		if f.Own && c.system.Key() != report.Buoy {
+// run measures each fault, and then the times without a fault.
+func (c *contest) run(ctx context.Context) error {
+	for _, f := range benchFaults() {
+		if !chosen(c.bench.Faults, f.Key) {
 			continue
 		}
-		for range trials {
-			if err := c.trial(ctx, f); err != nil {
-				return err
-			}
-		}
-		if err := c.results.Save(c.bench.Results); err != nil { // what is interrupted is not lost
+		c.results.Faults = append(c.results.Faults, report.Fault{Key: f.Key, Title: f.Title, Note: f.Note})
+		if err := c.tryInTurn(ctx, f); err != nil {
 			return err
 		}
 	}
-	for _, q := range quiets(c.bench) {
-		if err := c.quiet(ctx, q); err != nil {
-			return err
+	if c.bench.Quiet == 0 {
+		return nil
+	}
+	c.lab.say("\nwithout a fault")
+	for _, one := range c.contestants {
+		if one.onlyFault != "" {
+			continue
+		}
+		if err := errors.Join(c.quiet(ctx, one), c.measureCosts(ctx, one)); err != nil {
+			return fmt.Errorf("%s: %w", one.name, err)
 		}
 	}
 	return c.results.Save(c.bench.Results)
 }
 
-// renew makes a new world. The cloud takes no time in it, which would only make all
-// systems more alike.
-func (c *contest) renew(ctx context.Context) (err error) {
-	o := Options{Binary: c.lab.Binary, Self: c.lab.Self, AssignIP: c.lab.AssignIP, Balancers: 3, Seed: c.lab.Seed}
-	for range 3 { // a system that flaps may not even settle at its start
-		c.world.Close()
-		c.world, err = NewWorld(ctx, o, c.system)
-		if err != nil {
+// tryInTurn lets the systems suffer f one after the other, so that a change of the machine's speed affects all alike.
+func (c *contest) tryInTurn(ctx context.Context, f Fault) error {
+	trials := c.bench.minorTrials()
+	if slices.Contains(mainFaults, f.Key) {
+		trials = c.bench.Trials
+	}
+	c.lab.say("\n%s", f.Title)
+	for i := range trials {
+		for _, one := range c.contestants {
+			_, isKeepalived := one.system.(Keepalived)
+			if f.Own && isKeepalived || one.onlyFault != "" && one.onlyFault != f.Key && len(c.bench.Systems) == 0 {
+				continue
+			}
+			t, err := c.trial(ctx, one.systemFor(f), f)
+			if err != nil {
+				return fmt.Errorf("%s: %w", one.name, err)
+			}
+			c.lab.say("  %2d of %d  %-14s %s", i+1, trials, one.name, tell(f, t, nil))
+			c.results.AddTrial(f.Key, one.system.Key(), t)
+		}
+		if err := c.results.Save(c.bench.Results); err != nil { // A run that is interrupted is not lost.
 			return err
+		}
+	}
+	return nil
+}
+
+// startWorld starts a new world. The cloud takes no time in it, which would only make all systems more alike.
+func (c *contest) startWorld(ctx context.Context, s System) (w *World, err error) {
+	o := Options{Binary: c.lab.Binary, Self: c.lab.Self, AssignIP: c.lab.AssignIP, Balancers: 3, Seed: c.chance.Uint64(), Verify: defaultVerify}
+	switch s.(type) {
+	case Released:
+		o.Binary = c.released
+	case Bridged:
+		o.Bridge = true
+	}
+	for range 3 { // A system that flaps may not even settle at its start.
+		w, err = NewWorld(ctx, o, s)
+		if err != nil {
+			return nil, err
 		}
 		starting, cancel := context.WithTimeout(ctx, benchStart)
-		err = c.world.Start(starting)
+		err = w.Start(starting)
 		cancel()
-		if err == nil || ctx.Err() != nil {
-			break
+		if err == nil {
+			return w, nil
 		}
+		w.Close()
 		c.lab.say("    start: %v", err)
 	}
-	return err
+	return nil, err
 }
 
-// trial is one fault, once. A system that does not come to rest by itself gets a new
-// world, as if an operator had set all up again, and the trial says so.
-func (c *contest) trial(ctx context.Context, f Fault) error {
-	// The world has settled in step with the system's own timers. A fault comes at a
-	// random time.
-	if err := pause(ctx, time.Duration(c.chance.Int64N(int64(benchPhase)))); err != nil {
-		return err
-	}
-	t, err := c.world.Try(ctx, f, benchBound, benchRest)
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
+// trial causes f once, in a world of its own, because buoy damps a balancer that has failed before.
+func (c *contest) trial(ctx context.Context, s System, f Fault) (report.Trial, error) {
+	w, err := c.startWorld(ctx, s)
 	if err != nil {
-		t.Wrong = "not at rest afterwards: set up again"
-		if errors.Is(err, errStranded) {
-			t.Wrong = "the address was left stranded: set up again"
-		}
-		c.lab.say("    %v", err)
-		if err := c.renew(ctx); err != nil {
-			return err
-		}
+		return report.Trial{}, err
 	}
-	c.lab.say("  %-55s %s", f.Title, tell(f, t, nil))
-	addTrial(c.results, f.Key, c.system.Key(), t)
-	return nil
+	defer w.Close()
+	// The world has settled in step with the system's own timers. A fault comes at a random point of the longest.
+	phase := time.Second
+	if s == Usual {
+		phase = 2 * time.Second
+	}
+	if err := pause(ctx, time.Duration(c.chance.Int64N(int64(phase)))); err != nil {
+		return report.Trial{}, err
+	}
+	if slices.Contains(mainFaults, f.Key) {
+		return w.tryWithoutRecovery(ctx, f, benchBound)
+	}
+	t, err := w.Try(ctx, f, benchBound, benchRest)
+	switch {
+	case err == nil, ctx.Err() != nil, t.BoundMS == 0:
+		return t, err
+	case errors.Is(err, errStranded):
+		t.Wrong = "the address was left at a backup when the fault had ended"
+	default:
+		t.Wrong = "not at rest afterwards"
+	}
+	c.lab.say("    %v", err)
+	return t, nil
 }
 
-// quiet watches a time in which there is no reason to move the address.
-func (c *contest) quiet(ctx context.Context, q quietly) error {
-	if err := c.world.quiet(ctx, c.results, q); err != nil {
-		return err
+// tryWithoutRecovery is Try for a world that is closed afterwards.
+func (w *World) tryWithoutRecovery(ctx context.Context, f Fault, within time.Duration) (report.Trial, error) {
+	f.End = nil
+	t, err := w.Try(ctx, f, within, 0)
+	if t.BoundMS > 0 { // The fault was measured, and only the wait for the recovery has failed.
+		err = ctx.Err()
 	}
-	rest, cancel := context.WithTimeout(ctx, benchRest)
-	defer cancel()
-	if c.world.AwaitRest(rest) != nil {
-		return c.renew(ctx)
-	}
-	return nil
-}
-
-func addTrial(r *report.Results, fault, system string, t report.Trial) {
-	for i := range r.Cells {
-		if c := &r.Cells[i]; c.Fault == fault && c.System == system {
-			c.Trials = append(c.Trials, t)
-			return
-		}
-	}
-	r.Cells = append(r.Cells, report.Cell{Fault: fault, System: system, Trials: []report.Trial{t}})
-}
-
-// quietly is a time in which there is no reason to move the address: whatever the fault
-// with that key does, or nothing.
-type quietly struct {
-	condition string
-	length    time.Duration
-	key       string
-	times     int // of the fault; 0 is once
-}
-
-func quiets(b Bench) []quietly {
-	return []quietly{
-		{condition: report.Control, length: b.Quiet},
-		// 10 times each, in both passes.
-		{condition: "HAProxy reloaded 60 times under traffic", key: "haproxy-reloaded", times: 3},
-		{condition: "HAProxy's reload fails", length: min(brief, b.Quiet), key: "haproxy-reload-failed"},
-		{condition: "HAProxy at its maxconn", length: min(brief, b.Quiet), key: "haproxy-full"},
-		{condition: "10 sessions on HAProxy's stats socket", length: min(brief, b.Quiet), key: "stats-busy"},
-		{condition: fmt.Sprintf("%d busy loops on %d cores", 4*runtime.NumCPU(), runtime.NumCPU()), length: b.Load, key: "saturated"},
-	}
-}
-
-// quiet watches what happens in it.
-func (w *World) quiet(ctx context.Context, r *report.Results, q quietly) error {
-	s, err := w.NewScene()
-	if err != nil {
-		return err
-	}
-	defer s.undoAll()
-	began := clock.Boottime()
-	if q.key != "" {
-		f, err := FindFault(q.key)
-		if err != nil {
-			return err
-		}
-		for range max(1, q.times) {
-			if err := f.Begin(ctx, s); err != nil {
-				return err
-			}
-		}
-	}
-	if err := pause(ctx, q.length); err != nil {
-		return err
-	}
-	addQuiet(r, w.watched(q.condition, began))
-	return nil
-}
-
-// watched is what has happened since began, when nothing should have.
-func (w *World) watched(condition string, began time.Duration) report.Quiet {
-	requests := w.Record.requestsSince(began)
-	gap, _, failed := outage(requests, began)
-	q := report.Quiet{
-		System: w.system.Key(), Condition: condition, Seconds: (clock.Boottime() - began).Seconds(),
-		Moves: len(w.changesSince(began)), Requests: len(requests), Failed: failed,
-	}
-	if gap != nil {
-		q.LongestGapMS = *gap
-	}
-	// Without a failure it is still of interest how late the client itself was.
-	for i := 1; i < len(requests); i++ {
-		q.LongestGapMS = max(q.LongestGapMS, ms(requests[i].Begun-requests[i-1].Begun))
-	}
-	return q
-}
-
-// addQuiet adds what a further pass has seen to what the ones before have.
-func addQuiet(r *report.Results, q report.Quiet) {
-	for i := range r.Quiet {
-		if old := &r.Quiet[i]; old.System == q.System && old.Condition == q.Condition {
-			old.Seconds += q.Seconds
-			old.Moves += q.Moves
-			old.Requests += q.Requests
-			old.Failed += q.Failed
-			old.LongestGapMS = max(old.LongestGapMS, q.LongestGapMS)
-			return
-		}
-	}
-	r.Quiet = append(r.Quiet, q)
+	return t, err
 }

@@ -29,11 +29,14 @@ func newDisk(ctx context.Context, path string) (*disk, error) {
 	defer image.Close()
 	// Gone by name: nothing is left of it once it is unmounted.
 	defer func() { _ = os.Remove(image.Name()) }()
-	if err := errors.Join(image.Truncate(diskMB<<20), os.Mkdir(path, 0o755)); err != nil {
+	// The file is written in full. In a sparse file, each sync would also wait until the machine has allocated the blocks.
+	_, err = image.Write(make([]byte, diskMB<<20))
+	if err := errors.Join(err, image.Sync(), os.Mkdir(path, 0o755)); err != nil {
 		return nil, err
 	}
+	format := []string{"mkfs.ext4", "-q", "-m", "0", "-E", "nodiscard,lazy_journal_init=1", image.Name()}
 	// mount(8) finds a loop device and has it freed with the mount, whatever way we end.
-	for _, argv := range [][]string{{"mkfs.ext4", "-q", "-m", "0", image.Name()}, {"mount", "-o", "loop", image.Name(), path}} {
+	for _, argv := range [][]string{format, {"mount", "-o", "loop", image.Name(), path}} {
 		if out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("%s: %w: %s", argv[0], err, out)
 		}

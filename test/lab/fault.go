@@ -33,6 +33,8 @@ type Fault struct {
 	Note  string // what to know when reading its figures
 	// Shared: keepalived can suffer it too, so that it is compared.
 	Shared bool
+	// NeedsMonitor: HAProxy's process lives on, so keepalived needs a script that asks the monitor URL.
+	NeedsMonitor bool
 	// Own: keepalived has no counterpart, but buoy's figures for it are of interest.
 	Own bool
 	// Moves: the address has to leave its holder. The judge decides whether it may.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
@@ -61,8 +62,7 @@ func haproxyFaults() []Fault {
 			End:   startHAProxy,
 		},
 		{
-			Key: "haproxy-hung", Title: "HAProxy hung (SIGSTOP)", Shared: true, Moves: true,
-			Note:  "keepalived only checks that the process exists, and it does.",
+			Key: "haproxy-hung", Title: "HAProxy hung (SIGSTOP)", Shared: true, Moves: true, NeedsMonitor: true,
 			Begin: func(_ context.Context, s *Scene) error { s.Victim.HangHAProxy(); return nil },
 			End:   func(_ context.Context, s *Scene) error { s.Victim.ResumeHAProxy(); return nil },
 		},
@@ -84,6 +84,7 @@ func haproxyFaults() []Fault {
 				return nil
 			},
 		},
+		{Key: "haproxy-paused", Title: "HAProxy paused for 0.2 s, 10 times", Shared: true, Stays: true, Begin: pauseHAProxy},
 		{
 			Key: "haproxy-reload-failed", Title: "HAProxy reloaded with a broken configuration", Shared: true, Hold: 3 * time.Second,
 			Begin: func(_ context.Context, s *Scene) error {
@@ -115,6 +116,22 @@ func haproxyFaults() []Fault {
 			},
 		},
 	}
+}
+
+// pauseHAProxy freezes the holder's HAProxy ten times for 0.2 s, at random moments between two checks.
+func pauseHAProxy(ctx context.Context, s *Scene) error {
+	const length = 200 * time.Millisecond
+	s.Note("HAProxy of "+s.Victim.Name+" pauses", Cause{Rough: true})
+	s.later(func() { s.Smooth("HAProxy no longer pauses", Cause{}) })
+	for range 10 {
+		s.Victim.signalHAProxy(syscall.SIGSTOP)
+		err := pause(ctx, length)
+		s.Victim.signalHAProxy(syscall.SIGCONT)
+		if err := errors.Join(err, pause(ctx, length+time.Duration(s.chance.Int64N(int64(length))))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // brief is longer than any system's checks take to see what is wrong, and shorter than

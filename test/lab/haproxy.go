@@ -28,6 +28,7 @@ frontend www
   %[6]s
   monitor-uri /buoy-health
   monitor fail if { stopping } || { nbsrv(app) lt 1 }
+  http-request return status 200 if { path /load }
   http-response set-header X-Served-By %[2]s
   default_backend app
 

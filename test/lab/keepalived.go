@@ -28,6 +28,8 @@ type Keepalived struct {
 	Advert  string
 	// Pidof: HAProxy is watched by `pidof` every 2 s; else by track_process.
 	Pidof bool
+	// Monitor adds a script that requests HAProxy's monitor URL, as often and as patiently as buoy's check.
+	Monitor bool
 	// Highest is the priority of lb1; each further balancer has 1 less. 0: as buoy's.
 	Highest int
 }
@@ -41,6 +43,13 @@ var (
 	// Floor has the shortest timers that are possible: it shows the cost of the network and the kernel.
 	Floor = Keepalived{ID: "floor", Version: 3, Advert: "0.01", Highest: 254}
 )
+
+// withMonitor returns k with the script that asks the monitor URL. It costs much processor time, so keepalived gets it only for
+// faults that leave the process alive.
+func (k Keepalived) withMonitor() Keepalived {
+	k.Monitor = true
+	return k
+}
 
 // Key is the system's short name.
 func (k Keepalived) Key() string { return k.ID }
@@ -65,6 +74,14 @@ vrrp_track_process chk_haproxy {
   process {{.Process}}
 }
 {{end -}}
+{{if .K.Monitor -}}
+vrrp_script monitor {
+  script "{{.Dir}}/chk_monitor"
+  interval 1
+  timeout 2
+  fall 1
+}
+{{end -}}
 vrrp_instance VI_1 {
   interface vpc
   state BACKUP
@@ -81,6 +98,11 @@ vrrp_instance VI_1 {
   {{if .K.Pidof}}track_script{{else}}track_process{{end}} {
     chk_haproxy
   }
+{{- if .K.Monitor}}
+  track_script {
+    monitor
+  }
+{{- end}}
   notify_master "{{.Dir}}/notify_master"
 }
 `))
@@ -90,7 +112,10 @@ vrrp_instance VI_1 {
 func (k Keepalived) Prepare(_ context.Context, b *Balancer) error {
 	scripts := map[string]string{
 		// A wrapper: keepalived 2.2 resolves /bin/pidof to killall5, which it links to.
-		"chk_haproxy":   "#!/bin/sh\nexec pidof " + filepath.Base(b.haproxyProgram()) + "\n",
+		"chk_haproxy": "#!/bin/sh\nexec pidof " + filepath.Base(b.haproxyProgram()) + "\n",
+		// keepalived 2.2 runs a script at most once a second, so each run asks five times.
+		"chk_monitor": "#!/bin/sh\nexec curl --silent --fail --fail-early --noproxy '*' --rate 5/s --max-time 0.25" +
+			strings.Repeat(" http://127.0.0.1/buoy-health", 5) + "\n",
 		"notify_master": fmt.Sprintf("#!/bin/sh\nexec %s %s %s %s %d\n", b.world.opts.AssignIP, b.world.caFile, filepath.Join(b.Dir, "do-token"), FloatingIP, b.Droplet),
 	}
 	for name, text := range scripts {

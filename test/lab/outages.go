@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
 
+	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/test/lab/report"
 )
 
@@ -23,9 +23,9 @@ type Outages struct {
 
 // outageSystems are in the order of the table.
 var outageSystems = []contestant{
-	{Tuned, "keepalived well tuned", ""},
-	{Buoy{}, "buoy", ""},
-	{Bridged{}, "buoy with the bridge", ""},
+	{system: Tuned, name: "keepalived"},
+	{system: Buoy{}, name: "buoy"},
+	{system: Bridged{}, name: "buoy with the bridge"},
 }
 
 // outageClouds are how long the clouds take to move the address. With all but the first, HAProxy is only killed.
@@ -34,13 +34,10 @@ var outageClouds = []time.Duration{3 * time.Second, 10 * time.Second}
 // outageFaults are what happens to HAProxy on the holder.
 func outageFaults() []Fault {
 	killed, hung := haproxyFaults()[0], haproxyFaults()[1]
-	restart := func(ctx context.Context, s *Scene) error {
-		return errors.Join(s.Victim.haproxy.Stop(ctx), s.Victim.StartHAProxy(ctx))
-	}
 	return []Fault{
 		killed, hung, stoppedFor(400 * time.Millisecond), stoppedFor(2 * time.Second),
 		{
-			Title: "HAProxy draining (SIGUSR1)", Moves: true, End: restart,
+			Title: "HAProxy draining (SIGUSR1)", Moves: true, NeedsMonitor: true,
 			Begin: func(_ context.Context, s *Scene) error {
 				s.Victim.harm("HAProxy of "+s.Victim.Name+" draining", func() { s.Victim.cond.Serving = false })
 				s.Victim.haproxy.Signal(syscall.SIGUSR1)
@@ -48,7 +45,7 @@ func outageFaults() []Fault {
 			},
 		},
 		{
-			Title: "HAProxy's frontend disabled", Moves: true, End: restart,
+			Title: "HAProxy's frontend disabled", Moves: true, NeedsMonitor: true,
 			Begin: func(_ context.Context, s *Scene) error {
 				s.Victim.harm("frontend of "+s.Victim.Name+" disabled", func() { s.Victim.cond.Serving = false })
 				return s.Victim.haproxyCommand("disable frontend www")
@@ -78,19 +75,13 @@ func (l *Lab) Outages(ctx context.Context, o Outages) error {
 		if i > 0 {
 			faults = faults[:1]
 		}
-		rows := make([]report.OutageRow, len(faults))
-		for _, s := range outageSystems {
-			l.say("\nthe cloud takes %v: %s", cloud, s.name)
-			cells, err := l.outages(ctx, s.system, cloud, faults, o.Trials)
+		for _, f := range faults {
+			row, err := l.measureOutages(ctx, f, cloud, o.Trials)
 			if err != nil {
-				return fmt.Errorf("%s: %w", s.name, err)
+				return fmt.Errorf("%s: %w", f.Title, err)
 			}
-			for i, trials := range cells {
-				rows[i].Fault, rows[i].Cloud = faults[i].Title, cloud
-				rows[i].Systems = append(rows[i].Systems, trials)
-			}
+			r.Rows = append(r.Rows, row)
 		}
-		r.Rows = slices.Concat(r.Rows, rows)
 	}
 	file := filepath.Join(o.Docs, "benchmarks.md")
 	text, err := os.ReadFile(file)
@@ -103,50 +94,39 @@ func (l *Lab) Outages(ctx context.Context, o Outages) error {
 	return os.WriteFile(file, text, 0o644)
 }
 
-// outages returns the trials of one system with one cloud, by fault.
-func (l *Lab) outages(ctx context.Context, s System, cloud time.Duration, faults []Fault, trials int) (cells [][]report.Trial, err error) {
+// measureOutages lets the systems suffer f in turn, with one cloud.
+func (l *Lab) measureOutages(ctx context.Context, f Fault, cloud time.Duration, trials int) (report.OutageRow, error) {
+	l.say("\n%s; the cloud takes %v", f.Title, cloud)
 	chance := rand.New(rand.NewPCG(l.Seed, 0))
-	for _, f := range faults {
-		f.Hold = cloud + time.Second // for a move that is not needed
-		var cell []report.Trial
-		for range trials {
-			trial, err := l.outage(ctx, s, cloud, f, time.Duration(chance.Int64N(int64(time.Second))))
+	row := report.OutageRow{Fault: f.Title, Cloud: cloud, Systems: make([][]report.Trial, len(outageSystems))}
+	f.Hold = cloud + time.Second // for a move that is not needed
+	for range trials {
+		for i, s := range outageSystems {
+			trial, err := l.outage(ctx, s.systemFor(f), cloud, f, time.Duration(chance.Int64N(int64(time.Second))))
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", f.Title, err)
+				return row, fmt.Errorf("%s: %w", s.name, err)
 			}
-			l.say("  %-55s %s, %d moves", f.Title, noticedBy(trial), trial.Moves)
-			cell = append(cell, trial)
+			l.say("  %-25s %s, %d moves", s.name, noticedBy(trial), trial.Moves)
+			row.Systems[i] = append(row.Systems[i], trial)
 		}
-		cells = append(cells, cell)
 	}
-	return cells, nil
+	return row, nil
 }
 
 // outage returns one trial. It has a world of its own, because former faults of a balancer count.
 func (l *Lab) outage(ctx context.Context, s System, cloud time.Duration, f Fault, after time.Duration) (report.Trial, error) {
-	w, err := l.slowWorld(ctx, s, cloud)
-	defer func() { w.Close() }()
-	if err == nil {
-		err = pause(ctx, after)
-	}
-	if err != nil {
-		return report.Trial{}, err
-	}
-	trial, err := w.Try(ctx, f, cloud+benchBound, time.Second)
-	if trial.BoundMS > 0 { // it was measured; that the world comes to rest again is not needed
-		err = nil
-	}
-	return trial, err
-}
-
-// slowWorld starts three balancers with a cloud that takes some time.
-func (l *Lab) slowWorld(ctx context.Context, s System, cloud time.Duration) (*World, error) {
 	_, bridged := s.(Bridged)
 	w, err := NewWorld(ctx, Options{
 		Binary: l.Binary, Self: l.Self, AssignIP: l.AssignIP, Balancers: 3, Seed: l.Seed, Assign: cloud, Bridge: bridged,
 	}, s)
 	if err != nil {
-		return nil, err
+		return report.Trial{}, err
 	}
-	return w, w.Start(ctx)
+	defer w.Close()
+	w.Cloud.SetLatency(dotest.Fixed(0)) // Nothing is gained by waiting for the first assignment.
+	if err := errors.Join(w.Start(ctx), pause(ctx, after)); err != nil {
+		return report.Trial{}, err
+	}
+	w.Cloud.SetLatency(dotest.Fixed(cloud))
+	return w.tryWithoutRecovery(ctx, f, cloud+benchBound)
 }

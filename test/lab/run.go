@@ -56,14 +56,14 @@ func Parts() []Part {
 	witness.Balancers, witness.Witness = 2, true
 	growing.Balancers, growing.Equal = 1, true
 	hinted := lan
-	hinted.Verify = 30 * time.Second // as it is configured by default
+	hinted.Verify = defaultVerify
 	unhinted := hinted
 	unhinted.NoHints = true
 	return []Part{
 		// Planned moves come first: a balancer that has just failed twice does not preempt.
 		{Name: "three balancers", Options: lan, Faults: []string{
 			"transfer", "drained", "preempted", "left", "rolling-restart", "rolling-upgrade",
-			"haproxy-killed", "haproxy-hung", "haproxy-stopped", "haproxy-reloaded",
+			"haproxy-killed", "haproxy-hung", "haproxy-stopped", "haproxy-reloaded", "haproxy-paused",
 			"haproxy-reload-failed", "haproxy-full", "stats-busy",
 			"daemon-killed", "daemon-lost", "daemon-killed-asking", "daemon-stopped", "daemon-hung", "daemon-restarted", "all-killed",
 			"paused", "unplugged", "silent", "mute", "deaf", "leader-alone", "bridge", "cloud-lost",
@@ -103,7 +103,7 @@ func upgrades(faults ...string) Part {
 func ShortParts() []Part {
 	lan := Options{Balancers: 3, Assign: 200 * time.Millisecond}
 	return []Part{{Name: "three balancers", Options: lan, Faults: []string{
-		"haproxy-killed", "haproxy-hung", "haproxy-reloaded", "daemon-killed", "daemon-hung", "silent", "leader-alone",
+		"haproxy-paused", "haproxy-killed", "haproxy-hung", "haproxy-reloaded", "daemon-killed", "daemon-hung", "silent", "leader-alone",
 		"bridge", "drift", "api-500", "late-write", "transfer", "left", "rolling-restart",
 	}}, upgrades("rolling-upgrade", "rolling-upgrade")}
 }

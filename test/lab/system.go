@@ -11,7 +11,7 @@ import (
 // System keeps the address on a healthy balancer: buoy, or keepalived in
 // one of several configurations.
 type System interface {
-	// Key is a short name: buoy, usual, tuned or floor.
+	// Key is a short name: buoy, tuned, floor and so on.
 	Key() string
 	// Prepare writes a new balancer's configuration.
 	Prepare(ctx context.Context, b *Balancer) error

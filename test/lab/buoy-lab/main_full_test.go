@@ -76,7 +76,7 @@ func TestE2EBenchReports(t *testing.T) {
 	path := programs(t)
 	docs := t.TempDir()
 	cmd, out := command(t, path, "bench", "--trials", "2", "--transfers", "2", "--faults", "haproxy-killed,transfer", "--systems", "buoy,tuned",
-		"--quiet", "1s", "--load", "1s", "--docs", docs, "--results", filepath.Join(docs, "results.json"))
+		"--quiet", "0", "--docs", docs, "--results", filepath.Join(docs, "results.json"))
 	if err := cmd.Run(); err != nil {
 		t.Errorf("buoy-lab bench: %v", err)
 	}

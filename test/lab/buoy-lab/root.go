@@ -14,7 +14,6 @@ import (
 	"github.com/buoy-lb/buoy/test/lab"
 	"github.com/buoy-lb/buoy/test/lab/checker"
 	"github.com/buoy-lb/buoy/test/lab/public"
-	"github.com/buoy-lb/buoy/test/lab/report"
 )
 
 // flags are those that several commands share.
@@ -36,7 +35,9 @@ func root() *cobra.Command {
 	c.PersistentFlags().StringVar(&f.root, "root", ".", "folder of buoy's source, to build variants from")
 	c.PersistentFlags().Uint64Var(&f.seed, "seed", 0, "random seed (0: from the clock)")
 	c.PersistentFlags().StringVar(&f.keep, "keep", "lab-failures", "folder for the record of a run that fails")
-	c.AddCommand(runCommand(f), chaosCommand(f), mutantsCommand(f), benchCommand(f), outagesCommand(f), outsideCommand(f), reportCommand(), listCommand(), checkCommand(), clientCommand(), spinCommand(), holdCommand())
+	c.AddCommand(runCommand(f), chaosCommand(f), loadCommand(f), mutantsCommand(f), outsideCommand(f), listCommand(), checkCommand())
+	c.AddCommand(benchCommand(f), outagesCommand(f), reportCommand())
+	c.AddCommand(clientCommand(), spinCommand(), holdCommand(), floodCommand())
 	return c
 }
 
@@ -174,6 +175,25 @@ func spinCommand() *cobra.Command {
 	}
 }
 
+func floodCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "flood", Hidden: true, Args: cobra.NoArgs,
+		Run: func(cmd *cobra.Command, _ []string) { lab.Flood(cmd.Context(), cmd.OutOrStdout()) },
+	}
+}
+
+func loadCommand(f *flags) *cobra.Command {
+	total := 30 * time.Minute
+	c := &cobra.Command{
+		Use: "load", Short: "Keep HAProxy and all cores busy, reload HAProxy, and fail if the address moves", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Load(ctx, total) })
+		},
+	}
+	c.Flags().DurationVar(&total, "for", total, "how long")
+	return c
+}
+
 func chaosCommand(f *flags) *cobra.Command {
 	total := 30 * time.Minute
 	var pair bool
@@ -186,41 +206,6 @@ func chaosCommand(f *flags) *cobra.Command {
 	}
 	c.Flags().DurationVar(&total, "for", total, "how long")
 	c.Flags().BoolVar(&pair, "pair", false, "two balancers that are a pair, instead of three or five")
-	return c
-}
-
-func benchCommand(f *flags) *cobra.Command {
-	b := lab.Bench{}
-	c := &cobra.Command{
-		Use: "bench", Short: "Measure buoy and keepalived side by side, and write the report", Args: cobra.NoArgs,
-		Example: "  buoy-lab bench --trials 3 --faults haproxy-killed --docs /tmp",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Bench(ctx, b) })
-		},
-	}
-	c.Flags().IntVar(&b.Trials, "trials", 10, "trials of each fault and system")
-	c.Flags().IntVar(&b.Transfers, "transfers", 100, "planned transfers, back and forth")
-	c.Flags().StringVar(&b.Docs, "docs", "docs", "folder of benchmarks.md and benchmarks.svg")
-	c.Flags().StringVar(&b.Results, "results", "results.json", "file for all figures")
-	c.Flags().StringVar(&b.Version, "buoy-version", "", "what to call the daemon under test")
-	c.Flags().StringSliceVar(&b.Faults, "faults", nil, "only these faults")
-	c.Flags().StringSliceVar(&b.Systems, "systems", nil, "only these of buoy, usual, tuned, floor")
-	c.Flags().DurationVar(&b.Quiet, "quiet", 20*time.Second, "how long to wait without a fault, in each pass")
-	c.Flags().DurationVar(&b.Load, "load", 30*time.Second, "how long to keep all cores busy, in each pass")
-	return c
-}
-
-func outagesCommand(f *flags) *cobra.Command {
-	o := lab.Outages{}
-	c := &cobra.Command{
-		Use: "outages", Short: "Measure how long clients wait while the cloud is slow, with and without the bridge", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Outages(ctx, o) })
-		},
-	}
-	c.Flags().IntVar(&o.Trials, "trials", 10, "trials of each fault, system and cloud")
-	c.Flags().StringVar(&o.Docs, "docs", "docs", "folder of benchmarks.md")
-	c.Flags().StringVar(&o.Version, "buoy-version", "", "what to call the daemon under test")
 	return c
 }
 
@@ -242,23 +227,6 @@ func outsideCommand(f *flags) *cobra.Command {
 	c.Flags().IntVar(&o.AtOnce, "at-once", 6*runtime.NumCPU(), "how many sites run at a time")
 	c.Flags().StringVar(&o.Docs, "docs", "docs", "folder of benchmarks.md")
 	c.Flags().StringVar(&o.Version, "buoy-version", "", "what to call the daemon under test")
-	return c
-}
-
-func reportCommand() *cobra.Command {
-	var docs string
-	c := &cobra.Command{
-		Use: "report RESULTS", Short: "Write a benchmark's report again from its figures", Args: cobra.ExactArgs(1),
-		Example: "  buoy-lab report results.json --docs docs",
-		RunE: func(_ *cobra.Command, args []string) error {
-			r, err := report.Load(args[0])
-			if err != nil {
-				return err
-			}
-			return lab.Publish(r, docs)
-		},
-	}
-	c.Flags().StringVar(&docs, "docs", "docs", "folder of benchmarks.md and benchmarks.svg")
 	return c
 }
 

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/cluster/peernet"
@@ -61,6 +59,9 @@ func (l *Lab) CompareCost(ctx context.Context) (err error) {
 		ratios = append(ratios, float64(usedNow)/float64(usedBefore))
 	}
 	slices.Sort(ratios)
+	for _, m := range now.machines {
+		l.Say("%s: the daemon has %s of memory, the bridge %s", m.name, proc.Of(m.daemon.PID()).Status("VmRSS"), proc.Of(m.bridge.PID()).Status("VmRSS"))
+	}
 	l.Say("%.2f times the last release (median of %d rounds)", ratios[costRounds/2], costRounds)
 	return ctx.Err()
 }
@@ -71,15 +72,10 @@ func percentOfCore(used time.Duration) float64 { return 100 * used.Seconds() / c
 func (s *site) processorTime() (sum time.Duration) {
 	for _, m := range s.machines {
 		for _, p := range []*sandbox.Process{m.daemon, m.bridge} {
-			threads := proc.Of(p.PID()).Threads()
-			if len(threads) < 2 { // A process that has ended keeps one until it is reaped.
+			if !p.Running() {
 				s.fail(fmt.Errorf("the daemon or the bridge of %s has ended", m.name))
 			}
-			for _, thread := range threads {
-				field, _, _ := strings.Cut(thread.Read("schedstat"), " ")
-				nanoseconds, _ := strconv.ParseInt(field, 10, 64) // A thread that has just ended counts as 0.
-				sum += time.Duration(nanoseconds)
-			}
+			sum += proc.Of(p.PID()).ProcessorTime()
 		}
 	}
 	return sum

@@ -153,7 +153,7 @@ const keepalivedConfig = `global_defs {
 }
 vrrp_script haproxy {
   script "/bin/kill -0 %d"
-  interval 0.2
+  interval 1
 }
 vrrp_instance site {
   interface eth1

@@ -4,55 +4,55 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"strings"
+	"strconv"
 )
 
 // The blocks with the figures.
 
-// askedTable has the time until the cloud is asked, which is the systems' own.
-func askedTable(r Results) []byte { return spreads(r, asked) }
-
-func outageTable(r Results) []byte { return spreads(r, outage) }
-
-// spreads has a row for each fault and a column for each system.
-func spreads(r Results, time func(Trial) *float64) []byte {
-	g := grid{head: []string{"Fault"}, align: "l"}
-	for _, s := range r.Systems {
-		g.head = append(g.head, escape(r.name(s.Key)))
-		g.align += "r"
-	}
+// askedTable has a row for each fault and system, with the time until the cloud is asked, which is the systems' own.
+func askedTable(r Results) []byte {
+	g := grid{head: []string{"Fault", "System", "Trials", "p50", "95 % interval of p50", "p95", "Longest", "Outage, p50"}, align: "llrrrrrr"}
 	for _, f := range r.Faults {
-		row := []string{escape(f.Title)}
-		for _, s := range r.Systems {
-			row = append(row, spreadText(measure(r.trials(f.Key, s.Key), time), f, r.Trials))
+		title := escape(f.Title)
+		for _, system := range r.Systems {
+			trials := r.trials(f.Key, system.Key)
+			if len(trials) == 0 {
+				continue
+			}
+			s := measure(trials, asked)
+			interval, p95, longest := none, none, ms(s.Max)
+			if s.HasInterval && s.never < s.N {
+				interval = formatTwo(s.Low, " to ", s.High)
+			}
+			if s.N >= minTrialsForP95 {
+				p95 = ms(s.P95)
+			}
+			if s.never > 0 {
+				longest = s.failures()
+			}
+			g.add(title, escape(r.name(system.Key)), strconv.Itoa(s.N), s.median(), interval, p95, longest, measure(trials, outage).median())
+			title = "" // It is written once for each fault.
 		}
-		g.add(row...)
 	}
-	b := bytes.NewBufferString("p50 / p99.\n\n")
-	g.markdown(b)
-	return b.Bytes()
+	return g.bytes()
 }
 
-func spreadText(s spread, f Fault, meant int) string {
-	switch {
-	case s.N == 0 && f.Shared:
-		return "not measured"
-	case s.N == 0:
-		return none
+// median writes the p50 or, if that never came, how long it was waited for.
+func (s spread) median() string {
+	if math.IsInf(s.P50, 1) {
+		return s.bounded()
 	}
-	text := pair(s.Summary)
-	switch {
-	case s.never == s.N:
-		text = s.bounded()
-	case math.IsInf(s.P50, 1):
-		text = s.failures() + strings.TrimPrefix(s.bounded(), "never")
-	case s.never > 0:
-		text += "<br>" + s.failures() + strings.TrimPrefix(s.bounded(), "never")
+	return ms(s.P50)
+}
+
+// costs has a row for each set-up at rest.
+func costs(r Results) []byte {
+	g := grid{head: []string{"At rest", "Watched", "Holder, % of a core", "Each standby", "Holder's memory"}, align: "lrrrr"}
+	for _, c := range r.Costs {
+		g.add(escape(c.System), seconds(c.Seconds*1000), fmt.Sprintf("%.2f", c.HolderPercent), fmt.Sprintf("%.2f", c.StandbyPercent),
+			fmt.Sprintf("%.0f MB", c.HolderMB))
 	}
-	if s.N != meant {
-		text += "<br>" + count(s.N, "trial")
-	}
-	return text
+	return g.bytes()
 }
 
 // stages shows which part of a failover takes how long.

@@ -12,12 +12,11 @@ import (
 
 func method(r Results) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "Measured on %s with buoy %s: %s under %s, %s each, on one machine, "+
-		"against a fake cloud that takes %s to move an address. ",
-		r.Date.UTC().Format("2006-01-02"), escape(r.Version), count(len(r.Systems), "system"), count(len(r.Faults), "fault"),
-		r.perCell(), ms(r.AssignMS))
-	b.WriteString("p50 and p99 are nearest ranks; with fewer than 100 trials, the p99 is the longest. " +
-		"\"never (> 8 s)\": it had not happened when the lab stopped waiting.\n")
+	fmt.Fprintf(&b, "Measured on %s with buoy %s, on one machine, against a fake cloud that takes %s to move an address. ",
+		r.Date.UTC().Format("2006-01-02"), escape(r.Version), ms(r.AssignMS))
+	b.WriteString("The systems take turns, and each trial has a new cluster. Percentiles are nearest ranks. " +
+		"The interval of the p50 comes from the order of the trials, and assumes no distribution. " +
+		"[results.json](results.json) has every trial.\n")
 	return b.Bytes()
 }
 
@@ -56,16 +55,19 @@ func moves(r Results) []byte {
 	g := grid{head: []string{"Condition", "Watched"}, align: "lr"}
 	column := map[string]int{}
 	for _, s := range r.Systems {
+		if !slices.ContainsFunc(r.Quiet, func(q Quiet) bool { return q.System == s.Key }) {
+			continue
+		}
 		column[s.Key] = len(g.head)
 		g.head = append(g.head, escape(r.name(s.Key)))
 		g.align += "r"
 	}
-	rows := map[[2]string][]string{}
+	rows := map[string][]string{}
 	noise := 0.0
 	for _, q := range r.Quiet {
-		key := [2]string{escape(q.Condition), seconds(math.Round(q.Seconds) * 1000)}
+		key := escape(q.Condition)
 		if rows[key] == nil {
-			rows[key] = append(key[:], slices.Repeat([]string{none}, len(r.Systems))...)
+			rows[key] = append([]string{key, seconds(math.Round(q.Seconds) * 1000)}, slices.Repeat([]string{none}, len(column))...)
 			g.add(rows[key]...)
 		}
 		rows[key][column[q.System]] = fmt.Sprintf("%d / %d / %s", q.Moves, q.Failed, ms(q.LongestGapMS))

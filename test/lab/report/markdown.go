@@ -18,7 +18,7 @@ of one run. The prose around them is not.
 {method}
 
 ![For each fault a bar for each system: how long a client was without service, on a
-logarithmic axis. The figures are in the table of outages below.](benchmarks.svg)
+logarithmic axis. The figures are in the table below.](benchmarks.svg)
 
 ## What ran
 
@@ -33,12 +33,9 @@ to move the address. What the cloud then takes is not in it.
 
 {asked}
 
-## The outage, as a client saw it
+## The cost at rest
 
-From a client's last success before the fault's effect to the first one after it. The
-cloud's time to move the address is in it. 0 means that no request failed.
-
-{outage}
+{costs}
 
 ## Where buoy's time goes
 
@@ -70,6 +67,9 @@ Nothing here is a reason to move the address.
 // Markdown writes the whole document, with prose of its own. A document that exists is
 // better brought up to date with Refresh.
 func Markdown(r Results) ([]byte, error) {
+	if err := r.check(); err != nil {
+		return nil, err
+	}
 	doc := []byte(document)
 	for _, b := range blocks(r) {
 		markers := "<!-- begin " + b.name + " -->\n<!-- end " + b.name + " -->"
@@ -84,7 +84,7 @@ func blocks(r Results) []block {
 		{"systems", systems(r)},
 		{"machine", machine(r)},
 		{"asked", askedTable(r)},
-		{"outage", outageTable(r)},
+		{"costs", costs(r)},
 		{"stages", stages(r)},
 		{"planned", planned(r)},
 		{"moves", moves(r)},

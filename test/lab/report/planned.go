@@ -34,7 +34,7 @@ func plannedGrid(r Results, text func(string) string, head ...string) grid {
 	return g
 }
 
-// times writes p50 / p99, or a dash for none.
+// times writes p50 / longest, or a dash for none.
 func times(values []float64) string {
 	if len(values) == 0 {
 		return none

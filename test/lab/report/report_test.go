@@ -51,7 +51,7 @@ func sample() Results {
 		Date: time.Date(2026, 11, 26, 12, 0, 0, 0, time.UTC), Version: "v0.2.0-3-g4b7abcc", Seed: 42,
 		Command:  "make bench SEED=42",
 		Machine:  Machine{CPU: "AMD EPYC 7763", Cores: 2, MemoryMB: 7940, Kernel: "Linux 6.1.0-18-amd64", HAProxy: "HAProxy version 2.6.12", Keepalived: "Keepalived v2.2.7", Go: "go1.26.8", DiskNote: "virtio, fsync 1.1 ms", Load1: 0.12},
-		AssignMS: 300, Trials: 10,
+		AssignMS: 300,
 		Systems: []System{
 			{"buoy", "buoy", "timing: lan, the default check"},
 			{"usual", "usual", "VRRPv2 unicast, advert 1 s, pidof every 2 s"},
@@ -59,13 +59,13 @@ func sample() Results {
 			{"floor", "floor", "VRRPv3 unicast, advert 10 ms, track_process"},
 		},
 		Faults: []Fault{
-			{"haproxy-kill", "HAProxy killed on the holder", "kill -9 of all its processes.", true},
-			{"power", "The holder loses its power", "Its network is cut and all of it stopped.", true},
-			{"daemon-kill", "The daemon killed on the holder", "HAProxy lives, and the old holder goes on serving until the address moves: no request fails.", true},
-			{"hang", "HAProxy hangs", "SIGSTOP. Neither pidof nor track_process sees it.", true},
-			{"lost-call", "The cloud drops the first call", "Half of the time the other node's call is dropped too.", true},
-			{"drift", "Somebody moves the address away", "Only buoy looks.", false},
-			{"later", "Not reached in this run", "", true},
+			{Key: "haproxy-kill", Title: "HAProxy killed on the holder"},
+			{Key: "power", Title: "The holder loses its power"},
+			{Key: "daemon-kill", Title: "The daemon killed on the holder"},
+			{Key: "hang", Title: "HAProxy hangs"},
+			{Key: "lost-call", Title: "The cloud drops the first call"},
+			{Key: "drift", Title: "Somebody moves the address away"},
+			{Key: "later", Title: "Not reached in this run"},
 		},
 		Cells: []Cell{
 			{"haproxy-kill", "buoy", odd},
@@ -98,6 +98,7 @@ func sample() Results {
 			{"floor", "8 busy loops on 2 cores", 90, 325, 4400, 210, 1450},
 			{"tuned", "8 busy loops on 2 cores", 600, 1, 29000, 4, 400},
 		},
+		Costs: []Cost{{"buoy", 20, 1.21, 0.7, 33}, {"tuned", 20, 0.14, 0.05, 12}},
 		Planned: []Planned{
 			{"buoy transfer", 4, 4, 400, 1, 0, 0, []float64{48, 55, 61, 50}},
 			{"rolling | restart", 2, 3, 900, 0, 2, 1, nil},
@@ -248,16 +249,16 @@ func TestSummariseTakesNearestRanks(t *testing.T) {
 		want   Summary
 	}{
 		{nil, Summary{}},
-		{[]float64{7}, Summary{1, 7, 7, 7}},
-		{[]float64{9, 7}, Summary{2, 7, 9, 9}},
-		{count(3), Summary{3, 2, 3, 3}},
-		{count(10), Summary{10, 5, 10, 10}},
-		{count(99), Summary{99, 50, 99, 99}},
-		{count(100), Summary{100, 50, 99, 100}},
-		{count(101), Summary{101, 51, 100, 101}},
-		{count(1000), Summary{1000, 500, 990, 1000}},
-		{[]float64{inf, 5, inf, 6}, Summary{4, 6, inf, inf}},
-		{[]float64{-1, 0, 0}, Summary{3, 0, 0, 0}},
+		{[]float64{7}, Summary{1, 7, 7, 7, 0, 0, false}},
+		{[]float64{9, 7}, Summary{2, 7, 9, 9, 0, 0, false}},
+		{count(5), Summary{5, 3, 5, 5, 0, 0, false}},
+		// The ranks of the intervals are those of the published tables for the sign test.
+		{count(6), Summary{6, 3, 6, 6, 1, 6, true}},
+		{count(10), Summary{10, 5, 10, 10, 2, 9, true}},
+		{count(20), Summary{20, 10, 19, 20, 6, 15, true}},
+		{count(60), Summary{60, 30, 57, 60, 22, 39, true}},
+		{count(100), Summary{100, 50, 95, 100, 40, 61, true}},
+		{[]float64{inf, 5, inf, 6}, Summary{4, 6, inf, inf, 0, 0, false}},
 	} {
 		before := append([]float64(nil), c.values...)
 		if got := Summarise(c.values); got != c.want {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"time"
 )
 
@@ -27,13 +28,12 @@ type Results struct {
 	Command string    `json:"command"` // how to repeat it
 	Machine Machine   `json:"machine"`
 	// AssignMS is how long the fake cloud takes to move the address.
-	AssignMS float64 `json:"assign_ms"`
-	// Trials is how many were meant for each cell; one that has another number says so.
-	Trials  int      `json:"trials"`
-	Systems []System `json:"systems"`
-	Faults  []Fault  `json:"faults"`
-	Cells   []Cell   `json:"cells"`
-	Quiet   []Quiet  `json:"quiet"`
+	AssignMS float64  `json:"assign_ms"`
+	Systems  []System `json:"systems"`
+	Faults   []Fault  `json:"faults"`
+	Cells    []Cell   `json:"cells"`
+	Quiet    []Quiet  `json:"quiet"`
+	Costs    []Cost   `json:"costs"`
 	// Planned is buoy's alone: an operator of keepalived has no such commands.
 	Planned []Planned `json:"planned"`
 }
@@ -53,7 +53,7 @@ type Machine struct {
 
 // System is one contestant. The order of Results.Systems is that of all tables.
 type System struct {
-	Key  string `json:"key"`  // "buoy", "usual", "tuned", "floor"
+	Key  string `json:"key"`  // such as "buoy" or "tuned"
 	Name string `json:"name"` // what the tables call it
 	Note string `json:"note"` // "VRRPv2 unicast, advert 1 s, pidof every 2 s"
 }
@@ -62,12 +62,8 @@ type System struct {
 type Fault struct {
 	Key   string `json:"key"`
 	Title string `json:"title"`
-	// Note explains what the figures cannot: above all why no client was without service
-	// (an outage of 0) when the old holder keeps serving.
-	Note string `json:"note"`
-	// Shared: every system is meant to be put to this fault, so that one without trials
-	// is shown as "not measured". Otherwise it is left out, as the fault is not its own.
-	Shared bool `json:"shared"`
+	// Note explains what the figures cannot, such as why no client was without service.
+	Note string `json:"note,omitempty"`
 }
 
 // Cell is one system under one fault, both by Key.
@@ -108,6 +104,30 @@ type Quiet struct {
 	LongestGapMS float64 `json:"longest_gap_ms"`
 }
 
+// Cost is what one set-up uses at rest.
+type Cost struct {
+	System  string  `json:"system"` // in words
+	Seconds float64 `json:"seconds"`
+	// HolderPercent and StandbyPercent are shares of one core. HolderMB is resident memory.
+	HolderPercent  float64 `json:"holder_percent"`
+	StandbyPercent float64 `json:"standby_percent"`
+	HolderMB       float64 `json:"holder_mb"`
+}
+
+// AddTrial adds t to the cell of a fault and a system.
+func (r *Results) AddTrial(fault, system string, t Trial) {
+	for i := range r.Cells {
+		if c := &r.Cells[i]; c.Fault == fault && c.System == system {
+			c.Trials = append(c.Trials, t)
+			return
+		}
+	}
+	r.Cells = append(r.Cells, Cell{Fault: fault, System: system, Trials: []Trial{t}})
+}
+
+// flatObject matches an indented JSON object without objects or arrays in it, and lineBreak a line break with its indentation.
+var flatObject, lineBreak = regexp.MustCompile(`\{\n[^{}\[\]]*\n *\}`), regexp.MustCompile(`\n *`)
+
 // Load reads what Save wrote. Unknown keys are an error: such a file is not ours.
 func Load(path string) (Results, error) {
 	f, err := os.Open(path)
@@ -134,6 +154,8 @@ func (r Results) Save(path string) error {
 	if err != nil {
 		return fmt.Errorf("save %s: %w", path, err)
 	}
+	// Each trial gets one line.
+	data = flatObject.ReplaceAllFunc(data, func(object []byte) []byte { return lineBreak.ReplaceAll(object, []byte(" ")) })
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
 		return fmt.Errorf("save results: %w", err)
@@ -212,16 +234,6 @@ func (r Results) trials(fault, system string) []Trial {
 		}
 	}
 	return nil
-}
-
-// measured reports whether any system has trials for a fault.
-func (r Results) measured(fault string) bool {
-	for _, s := range r.Systems {
-		if len(r.trials(fault, s.Key)) > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // perCell says how many trials stand behind a figure: "10 trials", "7 to 10 trials".

@@ -7,25 +7,48 @@ import (
 	"strings"
 )
 
+// minTrialsForP95 is the number of trials from which the p95 differs from the longest time.
+const minTrialsForP95 = 20
+
 // Summary is what remains of a list of times. Without values all of it is 0.
 type Summary struct {
 	N             int
-	P50, P99, Max float64
+	P50, P95, Max float64
+	// Low and High bound the true median with a confidence of 95 %. HasInterval is false if there are too few values for that.
+	Low, High   float64
+	HasInterval bool
 }
 
-// Summarise takes percentiles by nearest rank: of n values in order, the one at place
-// ceil(p × n), counted from 1. So each is a value that occurred, none lies between two:
-// the p50 of two is the smaller, and the p99 of fewer than 100 is the greatest (of
-// exactly 100 it is the greatest but one). A value may be +Inf, for what never came.
+// Summarise takes percentiles by nearest rank: of n values in order, the one at place ceil(p × n), counted from 1. So each is a
+// value that occurred. A value may be +Inf, for what never came.
 func Summarise(values []float64) Summary {
 	n := len(values)
 	if n == 0 {
 		return Summary{}
 	}
-	v := slices.Clone(values)
-	slices.Sort(v)
+	v := slices.Sorted(slices.Values(values))
 	rank := func(percent int) float64 { return v[(n*percent+99)/100-1] }
-	return Summary{N: n, P50: rank(50), P99: rank(99), Max: v[n-1]}
+	s := Summary{N: n, P50: rank(50), P95: rank(95), Max: v[n-1]}
+	if k := findIntervalRank(n); k > 0 {
+		s.Low, s.High, s.HasInterval = v[k-1], v[n-k], true
+	}
+	return s
+}
+
+// findIntervalRank returns the highest k for which the true median lies between the k-th smallest and the k-th greatest of n
+// values with a probability of 95 % or more, or 0. The number of values below the median is binomial, whatever their distribution.
+func findIntervalRank(n int) int {
+	logFactorial := func(x int) float64 {
+		v, _ := math.Lgamma(float64(x + 1))
+		return v
+	}
+	tail := 0.0
+	for k := 0; ; k++ {
+		tail += math.Exp(logFactorial(n) - logFactorial(k) - logFactorial(n-k) - float64(n)*math.Ln2)
+		if tail > 0.025 {
+			return k
+		}
+	}
 }
 
 // spread is what the trials of a cell say about one of their times. Those that never
@@ -102,12 +125,15 @@ func seconds(v float64) string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.3f", v/1000), "0"), ".") + " s"
 }
 
-// pair writes p50 / p99, and the unit once if both have the same.
-func pair(s Summary) string {
-	median, unit, _ := strings.Cut(ms(s.P50), " ")
-	rest := ms(s.P99)
-	if unit != "" && !strings.HasSuffix(rest, " "+unit) {
-		median += " " + unit
+// formatTwo writes two times with a separator, and the unit once if both have the same.
+func formatTwo(a float64, separator string, b float64) string {
+	first, unit, _ := strings.Cut(ms(a), " ")
+	second := ms(b)
+	if unit != "" && !strings.HasSuffix(second, " "+unit) {
+		first += " " + unit
 	}
-	return median + " / " + rest
+	return first + separator + second
 }
+
+// pair writes the p50 and the longest time.
+func pair(s Summary) string { return formatTwo(s.P50, " / ", s.Max) }

@@ -126,15 +126,12 @@ func (p *picture) group(r Results, f Fault, y float64) float64 {
 	var said []string
 	for i, s := range r.Systems {
 		trials := r.trials(f.Key, s.Key)
-		if len(trials) == 0 && (!f.Shared || !r.measured(f.Key)) {
+		if len(trials) == 0 {
 			continue
 		}
-		value, class := p.row(hue(i), measure(trials, outage), y), "fg"
-		if len(trials) == 0 {
-			class = "mute"
-		}
+		value := p.row(hue(i), measure(trials, outage), y)
 		p.text("fg", nameLeft, y+barHeight-1, 12, nameWidth, r.name(s.Key))
-		p.text(class, valueLeft, y+barHeight-1, 12, valueWidth, value)
+		p.text("fg", valueLeft, y+barHeight-1, 12, valueWidth, value)
 		said = append(said, r.name(s.Key)+" "+value)
 		y += rowHeight
 	}
@@ -158,9 +155,6 @@ func (p *picture) rules(top, bottom float64) {
 // row draws a bar with what belongs to it, and returns its figures in words.
 func (p *picture) row(class string, s spread, y float64) string {
 	mid := y + barHeight/2
-	if s.N == 0 {
-		return "not measured"
-	}
 	if math.IsInf(s.P50, 1) {
 		p.bars = append(p.bars, box{class, plotLeft, y, plotRight - arrow - plotLeft, barHeight})
 		p.heads = append(p.heads, head{class, plotRight, mid})

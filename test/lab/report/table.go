@@ -37,7 +37,7 @@ func Table(r Results, w io.Writer) {
 		if len(g.rows) > 0 {
 			fmt.Fprintln(w)
 		}
-		p := plannedGrid(r, oneLine, "PLANNED MOVE", "N", "MOVES", "REFUSED", "REQUESTS", "FAILED", "CUT", "COMMAND p50/p99")
+		p := plannedGrid(r, oneLine, "PLANNED MOVE", "N", "MOVES", "REFUSED", "REQUESTS", "FAILED", "CUT", "COMMAND p50/max")
 		p.text(w)
 	}
 	if len(r.Quiet) == 0 {
