@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/clock"
@@ -78,17 +79,20 @@ func (w *World) quiet(ctx context.Context, q quietly) (report.Quiet, error) {
 // watched is what has happened since began, when nothing should have.
 func (w *World) watched(condition string, began time.Duration) report.Quiet {
 	requests := w.Record.requestsSince(began)
-	gap, _, failed := outage(requests, began)
+	_, _, failed := outage(requests, began)
 	q := report.Quiet{
 		System: w.system.Key(), Condition: condition, Seconds: (clock.Boottime() - began).Seconds(),
 		Moves: len(w.changesSince(began)), Requests: len(requests), Failed: failed,
 	}
-	if gap != nil {
-		q.LongestGapMS = *gap
+	answeredAt := []time.Duration{began, clock.Boottime()}
+	for _, r := range requests {
+		if r.OK {
+			answeredAt = append(answeredAt, r.Ended)
+		}
 	}
-	// Without a failure it is still of interest how late the client itself was.
-	for i := 1; i < len(requests); i++ {
-		q.LongestGapMS = max(q.LongestGapMS, ms(requests[i].Begun-requests[i-1].Begun))
+	slices.Sort(answeredAt)
+	for i := 1; i < len(answeredAt); i++ {
+		q.LongestGapMS = max(q.LongestGapMS, ms(answeredAt[i]-answeredAt[i-1]))
 	}
 	return q
 }
