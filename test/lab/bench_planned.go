@@ -59,7 +59,7 @@ func transferOnce(ctx context.Context, s *Scene) ([]float64, error) {
 	return []float64{ms(s.askedSince(began, to) - began)}, nil
 }
 
-// planned measures the planned moves in a world of their own.
+// planned measures the planned moves.
 func (l *Lab) planned(ctx context.Context, b Bench, r *report.Results) (err error) {
 	moves := b.plannedMoves()
 	if len(moves) == 0 || !chosen(b.Systems, Buoy{}.Key()) {
@@ -73,19 +73,13 @@ func (l *Lab) planned(ctx context.Context, b Bench, r *report.Results) (err erro
 		}
 		defer func() { _ = os.Remove(o.Next) }()
 	}
-	w, err := NewWorld(ctx, o, Buoy{})
-	if err != nil {
-		return err
-	}
-	defer w.Close()
-	if err := w.Start(ctx); err != nil {
-		return err
-	}
 	l.say("\nplanned moves")
 	for _, m := range moves {
-		p, err := w.measure(ctx, m)
-		if err != nil {
-			return fmt.Errorf("%s: %w", m.key, err)
+		p := report.Planned{What: m.title}
+		for p.Times < m.times {
+			if err := measureInNewWorld(ctx, o, m, &p); err != nil {
+				return fmt.Errorf("%s: %w", m.key, err)
+			}
 		}
 		l.say("  %-55s %d moves, %d of %d requests failed, %d were cut by the move", m.title, p.Moves, p.Failed, p.Requests, p.Cut)
 		r.Planned = append(r.Planned, p)
@@ -96,15 +90,27 @@ func (l *Lab) planned(ctx context.Context, b Bench, r *report.Results) (err erro
 	return nil
 }
 
-// measure causes a planned move so many times.
-func (w *World) measure(ctx context.Context, m plannedMove) (report.Planned, error) {
-	p := report.Planned{What: m.title, Times: m.times}
+// timesPerWorld is how often a planned move is made in one world. Members that keep handing the leadership to each other wait
+// longer each time.
+const timesPerWorld = 2
+
+// measureInNewWorld causes a planned move up to timesPerWorld times, and adds what has happened to p.
+func measureInNewWorld(ctx context.Context, o Options, m plannedMove, p *report.Planned) error {
+	o.Seed += uint64(p.Times)
+	w, err := NewWorld(ctx, o, Buoy{})
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	if err := w.Start(ctx); err != nil {
+		return err
+	}
 	h, _ := w.History()
 	before := checker.Planned(h)
-	for range m.times {
+	for range min(timesPerWorld, m.times-p.Times) {
 		// In step with nothing of the daemons' own.
 		if err := pause(ctx, time.Duration(w.chance.Int64N(int64(300*time.Millisecond)))); err != nil {
-			return p, err
+			return err
 		}
 		asked, err := w.once(ctx, m)
 		if err != nil && p.Refused < m.times { // as on a machine so busy that leadership is lost for a moment
@@ -112,18 +118,21 @@ func (w *World) measure(ctx context.Context, m plannedMove) (report.Planned, err
 			asked, err = w.once(ctx, m)
 		}
 		if err != nil {
-			return p, err
+			return err
 		}
+		p.Times++
 		p.Asked = append(p.Asked, asked...)
 	}
 	if err := w.client.awaitCalm(ctx, w); err != nil {
-		return p, err
+		return err
 	}
 	h, _ = w.History()
 	after := checker.Planned(h)
-	p.Moves, p.Requests = after.Moves-before.Moves, after.Requests-before.Requests
-	p.Cut, p.Failed = after.Cut-before.Cut, after.Failed-before.Failed
-	return p, nil
+	p.Moves += after.Moves - before.Moves
+	p.Requests += after.Requests - before.Requests
+	p.Cut += after.Cut - before.Cut
+	p.Failed += after.Failed - before.Failed
+	return nil
 }
 
 // once causes it when no daemon has anything left to do.

@@ -125,7 +125,7 @@ func (c *contest) trial(ctx context.Context, s System, f Fault) (report.Trial, e
 	case errors.Is(err, errStranded):
 		t.Wrong = "the address was left at a backup when the fault had ended"
 	default:
-		t.Wrong = "not at rest afterwards"
+		t.Wrong = fmt.Sprintf("not at rest %v after the fault had ended", benchRest)
 	}
 	c.lab.say("    %v", err)
 	return t, nil
