@@ -49,8 +49,8 @@ func addRemedy(path string, err error) error {
 	owner := fmt.Sprintf("everything in it must belong to the daemon's user: chown -R %d:%d %s", os.Geteuid(), os.Getegid(), path)
 	for errno, todo := range map[unix.Errno]string{
 		unix.EROFS:  "see dmesg for the reason, and mount it read-write",
-		unix.ENOSPC: "free space, or inodes (df -h, df -i)",
-		unix.EDQUOT: "free space, or raise the quota",
+		unix.ENOSPC: "delete files there, or enlarge the disk: df -h and df -i show what is full",
+		unix.EDQUOT: "delete files there, or raise the quota",
 		unix.EIO:    "the disk fails: see dmesg",
 		unix.EACCES: owner,
 		unix.EPERM:  owner,
