@@ -172,7 +172,7 @@ func (s Status) Headline() string {
 	case s.hasOnlyLostStandby() && s.Raft.Leader == "" && len(s.Addresses) == 1:
 		return s.DescribePlace(s.Addresses[0])
 	case s.Raft.Leader == "" && !s.Electing() && s.Others != nil:
-		return s.Self + " is cut off from its cluster"
+		return s.Self + " is isolated from its cluster"
 	case s.Raft.Leader == "" && !s.Electing() && s.OnOwnNetwork():
 		return "No machine has the address until there is a leader"
 	case s.isOwnHoldUnconfirmed() && !s.Electing():

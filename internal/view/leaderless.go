@@ -184,7 +184,7 @@ func (s Status) adviseOnRecovery() remedy.Advice {
 		return remedy.Advice{}
 	}
 	if s.Pair {
-		return remedy.Advise(" or, if %s is gone for good, not just cut off:\n%s", s.PartnerOf(s.Self).ID, s.Recovery)
+		return remedy.Advise(" or, if %s is gone for good, not just isolated:\n%s", s.PartnerOf(s.Self).ID, s.Recovery)
 	}
 	var survivors []string
 	for _, m := range s.Members {
@@ -196,7 +196,7 @@ func (s Status) adviseOnRecovery() remedy.Advice {
 	if len(survivors) > 0 {
 		first = " stop buoy on " + strings.Join(survivors, " and ") + ", and type here"
 	}
-	return remedy.Advise(" or, if they are gone for good, not just cut off:%s\n%s", first, s.Recovery)
+	return remedy.Advise(" or, if they are gone for good, not just isolated:%s\n%s", first, s.Recovery)
 }
 
 // blameOwnNetwork corrects the advice to start the servers, if this node reaches neither them nor any other member.
@@ -216,7 +216,7 @@ func (s Status) blameOwnNetwork(found []Finding) {
 // isolatedNodeFinding returns the problem that the other members have a leader, and this node does not.
 func (s Status) isolatedNodeFinding() Finding {
 	o := s.Others
-	fact := fmt.Sprintf("%s is cut off from its cluster, which %s leads", s.Self, o.Raft.Leader)
+	fact := fmt.Sprintf("%s is isolated from its cluster, which %s leads", s.Self, o.Raft.Leader)
 	for _, ip := range o.Addresses {
 		fact += ", and " + o.DescribePlace(ip)
 	}

@@ -154,7 +154,7 @@ func (s *Scene) hold(network, address string, connections int, afterwards string
 
 func daemonFaults() []Fault {
 	startDaemon := func(ctx context.Context, s *Scene) error { return s.Victim.StartDaemon(ctx) }
-	const serves = "HAProxy there keeps serving, so no client is cut off."
+	const serves = "HAProxy there keeps serving, so no client notices."
 	return []Fault{
 		{
 			Key: "daemon-killed", Title: "daemon killed (-9), and started again after 3 s", Note: serves, Stays: true, Hold: 3 * time.Second,

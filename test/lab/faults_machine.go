@@ -79,7 +79,7 @@ func stepClock(key, title string, by time.Duration) Fault {
 func membershipFaults() []Fault {
 	return []Fault{
 		{
-			Key: "each-lost", Title: "each member cut off (cable pulled), one after the other", Hold: time.Second, Long: 3 * restBound,
+			Key: "each-lost", Title: "each member isolated (cable pulled), one after the other", Hold: time.Second, Long: 3 * restBound,
 			Begin: func(ctx context.Context, s *Scene) error {
 				for _, b := range s.Balancers {
 					if err := errors.Join(s.lose(ctx, b), s.AwaitRest(ctx)); err != nil {
@@ -109,7 +109,7 @@ func membershipFaults() []Fault {
 			},
 		},
 		{
-			Key: "join-in-partition", Title: "a balancer joins while another is cut off", Hold: time.Second,
+			Key: "join-in-partition", Title: "a balancer joins while another is isolated", Hold: time.Second,
 			Begin: func(ctx context.Context, s *Scene) error {
 				far := s.Others[len(s.Others)-1]
 				s.Note("membership in motion", Cause{Rough: true})
@@ -118,7 +118,7 @@ func membershipFaults() []Fault {
 						s.Switch.SpoilBoth(far.Name, other, cutLine)
 					}
 				}
-				s.Note(far.Name+" cut off", Cause{})
+				s.Note(far.Name+" isolated", Cause{})
 				err := s.grow(ctx, s.Others[0])
 				s.Switch.Heal()
 				s.Smooth("network healed", Cause{MayMove: true})

@@ -24,14 +24,14 @@ func networkFaults() []Fault {
 	const cutOff = 3 * time.Second
 	return []Fault{
 		{
-			Key: "unplugged", Title: "host cut off (cable pulled)", Shared: true, Moves: true,
+			Key: "unplugged", Title: "host isolated (cable pulled)", Shared: true, Moves: true,
 			Begin: func(_ context.Context, s *Scene) error { return s.Victim.Unplug() },
 			End:   func(_ context.Context, s *Scene) error { return s.Victim.Plug() },
 		},
 		{
-			Key: "silent", Title: "host cut off (frames lost)", Shared: true, Moves: true,
+			Key: "silent", Title: "host isolated (frames lost)", Shared: true, Moves: true,
 			Begin: func(_ context.Context, s *Scene) error {
-				s.cut(s.Victim.Name+" cut off", func() {
+				s.cut(s.Victim.Name+" isolated", func() {
 					for _, other := range s.hosts() {
 						s.Switch.SpoilBoth(s.Victim.Name, other, cutLine)
 					}
@@ -40,7 +40,7 @@ func networkFaults() []Fault {
 			},
 		},
 		{
-			Key: "mute", Title: "host cut off one way (it receives, but cannot send)", Shared: true, Moves: true,
+			Key: "mute", Title: "host isolated one way (it receives, but cannot send)", Shared: true, Moves: true,
 			Begin: func(_ context.Context, s *Scene) error {
 				s.cut(s.Victim.Name+" mute", func() {
 					for _, other := range s.hosts() {
@@ -51,7 +51,7 @@ func networkFaults() []Fault {
 			},
 		},
 		{
-			Key: "deaf", Title: "host cut off one way (it sends, but cannot receive)", Moves: true,
+			Key: "deaf", Title: "host isolated one way (it sends, but cannot receive)", Moves: true,
 			Note: "keepalived's master needs to receive nothing: it stays, and no client is served.",
 			Begin: func(_ context.Context, s *Scene) error {
 				s.cut(s.Victim.Name+" deaf", func() {

@@ -171,7 +171,7 @@ func leaderFarAway(ctx context.Context, s *Scene) error {
 // leaderAlone cuts the leader from the others. It reaches the cloud only when the last ticket that a majority has
 // granted is over: before that, a write would be none of a minority.
 func leaderAlone(ctx context.Context, s *Scene) error {
-	s.cut(s.Victim.Name+" cut off", func() {
+	s.cut(s.Victim.Name+" isolated", func() {
 		for _, other := range s.hosts() {
 			s.Switch.SpoilBoth(s.Victim.Name, other, cutLine)
 		}

@@ -23,7 +23,7 @@ func (s *Setup) GiveUpLostStandby(ctx context.Context) error {
 		s.printText("If it is gone for good, run %s on a terminal, or see %s.\n", remedy.Command("sudo buoy invite"), remedy.Command("buoy recover --help"))
 		return nil //nolint:nilerr // The code is still of use if the standby returns.
 	}
-	s.printText("Go on only if %s is destroyed, or will never start buoy again. If it is only cut off, both machines would move the address. "+
+	s.printText("Go on only if %s is destroyed, or will never start buoy again. If it is only isolated, both machines would move the address. "+
 		"HAProxy goes on serving. The daemon is stopped for a moment, so its hooks run.\n", standby.ID)
 	isGone, err := s.Terminal.Confirm(ctx, fmt.Sprintf("Is %s gone for good?", standby.ID), false, "")
 	if err != nil || !isGone {
