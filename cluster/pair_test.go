@@ -388,6 +388,29 @@ func TestPairGrowsAndShrinks(t *testing.T) {
 	})
 }
 
+// Two balancers with the key become a pair by themselves when remove_after has removed the third member.
+func TestRemoveAfterLeavesAPair(t *testing.T) {
+	for name, priority := range map[string]int{"standby": 50, "holder": 200} {
+		t.Run("the third was the "+name, func(t *testing.T) {
+			inPair(t, func(t *testing.T, w *world, s *site) {
+				lb3 := w.add("lb3", priority, nil)
+				w.must(lb3.Members.Join(t.Context(), w.nodes["lb1"].member.Address, false, ignoreProgress))
+				w.settles(map[string]string{"standby": "lb1", "holder": "lb3"}[name], 5*time.Second)
+				w.removeAbsent()
+				s.loseMachine("lb3")
+				w.settles("lb1", 5*time.Second)
+				before := len(w.cloud.writes())
+				w.awaitPair("lb1", "lb2", 3*removeAfter)
+				if writes := w.cloud.writes()[before:]; len(writes) > 0 {
+					t.Errorf("writes: %+v", writes)
+				}
+				s.loseMachine("lb1")
+				w.awaitPair("lb2", "lb2", 5*time.Second)
+			})
+		})
+	}
+}
+
 func TestEitherMemberOfAPairCanLeave(t *testing.T) {
 	for leaves, stays := range map[string]string{"lb1": "lb2", "lb2": "lb1"} {
 		t.Run(leaves, func(t *testing.T) {
