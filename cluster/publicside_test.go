@@ -27,7 +27,7 @@ const (
 	membersBanned publicFault = "members banned" // clients get in
 )
 
-// publicSide is the internet of a world: the way of clients, of the members' probes, and to the API. It translates the floating
+// publicSide is the internet of a world: the client path, of the members' probes, and to the API. It translates the floating
 // IP to the holder's anchor address.
 type publicSide struct {
 	w *world
@@ -41,7 +41,7 @@ type publicSide struct {
 	sent       map[[2]string][]time.Duration // when a node has probed an address
 }
 
-// threeWithPublicSide is three balancers of equal priority that watch the way of clients. lb1 has the address, and lb3 is
+// threeWithPublicSide is three balancers of equal priority that watch the client path. lb1 has the address, and lb3 is
 // the next. prepare may be nil.
 func threeWithPublicSide(t *testing.T, prepare func(*publicSide), body func(t *testing.T, w *world, p *publicSide)) {
 	t.Helper()

@@ -11,9 +11,9 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// outsideCommand runs one of the commands about the way of clients. ip=A selects another address than the first.
+// outsideCommand runs one of the commands about the client path. ip=A selects another address than the first.
 //
-//	watching                   all members watch the way of clients, and see nothing wrong
+//	watching                   all members watch the client path, and see nothing wrong
 //	unwatched lb3              it has `outside: false`
 //	kernel lb1 no_route [new]  what its kernel lacks; new: the fault has just begun or ended
 //	kernel lb1 wrong_route     traffic speaks against a new route

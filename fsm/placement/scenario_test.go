@@ -163,7 +163,7 @@ func (s *scenario) place() string {
 //	transfer [lb1]
 //	next [open=lb2] [at=lb1]       the step for the first address, with an open order, and once the cloud has shown it there
 //
-// outsideCommand has the commands about the way of clients.
+// outsideCommand has the commands about the client path.
 func (s *scenario) runCommand(words []string) (answer string, err error) {
 	if words[0] == "at" {
 		if s.now, err = time.ParseDuration(words[1]); err != nil {

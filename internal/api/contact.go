@@ -51,7 +51,7 @@ func (p *Peers) Probe(ctx context.Context, id, address string) (fsm.Contact, err
 	return answer.Contact, err
 }
 
-// knownOutside is what a member has said about the way of clients, and in which report.
+// knownOutside is what a member has said about the client path, and in which report.
 type knownOutside struct {
 	report  string
 	outside *fsm.Outside

@@ -15,7 +15,7 @@ const previousRelease = "53f69bba"
 var outdatedReleases = []string{"8c10a5d", "384fc80", "9ea1f52", "18e0146"}
 
 // runsOutdatedRelease reports whether the release of m is older than previousRelease. A build that lacks its version gives itself
-// away by its report, which says nothing about the backends of its HAProxy, nor about the way of clients.
+// away by its report, which says nothing about the backends of its HAProxy, nor about the client path.
 func (m Member) runsOutdatedRelease() bool {
 	if m.Generation > 0 {
 		return false

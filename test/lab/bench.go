@@ -107,7 +107,7 @@ func benchFaults() []Fault {
 // validate returns an error for a name or a number that does not exist.
 func (b Bench) validate() error {
 	if b.Trials < 1 {
-		return usagef("found %d trials; allowed: 1 or more", b.Trials)
+		return usagef("found %d samples; allowed: 1 or more", b.Trials)
 	}
 	for _, key := range b.Systems {
 		if !slices.ContainsFunc(contestants, func(c contestant) bool { return c.system.Key() == key }) {

@@ -69,7 +69,7 @@ func able(c placement.Candidate) bool {
 		c.Member.Role == fsm.RoleBalancer && c.Voter && c.Reachable && c.CaughtUp
 }
 
-// lostClients says that the kernel of c has lost the way of clients.
+// lostClients says that the kernel of c has lost the client path.
 func lostClients(c placement.Candidate) bool {
 	return c.Report != nil && len(c.Report.Outside.Faults) > 0
 }

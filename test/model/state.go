@@ -26,7 +26,7 @@ const (
 	good
 	degraded
 	faulty      // also: drained, stopping
-	unreachable // it works, but its kernel has lost the way of clients
+	unreachable // it works, but its kernel has lost the client path
 )
 
 // phase is how far the leader's one order has come.

@@ -13,7 +13,7 @@ import (
 
 // At AWS, the members reach each other through the gateway, and a move changes their public addresses.
 
-// publicClient is the address of a client in the internet. At AWS, a client inside the VPC says nothing about the way of clients.
+// publicClient is the address of a client in the internet. At AWS, a client inside the VPC says nothing about the client path.
 const publicClient = "198.51.100.2"
 
 // TestHistoryBanThenFirewallOnAWS: a ban of the members moves nothing while clients are served. The closed firewall does.

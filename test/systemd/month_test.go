@@ -124,7 +124,7 @@ type row struct {
 // measure carries out o on m.
 func (s *scene) measure(o operation, m *machine) row {
 	s.t.Helper()
-	name, allowed := o.name+", on another member", 0
+	name, allowed := o.name+" ("+m.name+", a standby)", 0
 	at, via := s.deliver()
 	if m == s.holder {
 		name = o.name

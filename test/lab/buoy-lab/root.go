@@ -218,7 +218,7 @@ func chaosCommand(f *flags) *cobra.Command {
 func outsideCommand(f *flags) *cobra.Command {
 	o := public.Outside{}
 	c := &cobra.Command{
-		Use: "outside [PLAY...]", Short: "Break the way of clients, beside keepalived, and judge the result",
+		Use: "outside [PLAY...]", Short: "Break the client path, beside keepalived, and judge the result",
 		Example: "  buoy-lab outside cable ban",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Plays = args
@@ -228,7 +228,7 @@ func outsideCommand(f *flags) *cobra.Command {
 	c.Flags().BoolVar(&o.Short, "short", false, "only a few plays")
 	c.Flags().BoolVar(&o.Slow, "slow", false, "also the plays that take minutes")
 	c.Flags().BoolVar(&o.Pair, "pair", false, "play the table for two machines, or its named rows")
-	c.Flags().IntVar(&o.Trials, "trials", 3, "with --pair: trials of each row and system")
+	c.Flags().IntVar(&o.Trials, "trials", 3, "with --pair: samples of each row and system")
 	c.Flags().BoolVar(&o.Cost, "cost", false, "play nothing, and compare the cost at rest with the last release")
 	c.Flags().BoolVar(&o.Scale, "scale", false, "play nothing, and measure all or the named figures: "+strings.Join(public.ScaleFigures, ", "))
 	c.Flags().DurationVar(&o.Calm, "calm", 9*time.Minute, "with --scale: how long the cost of the largest site is measured")

@@ -43,7 +43,7 @@ type runner struct {
 
 func (l *runner) say(format string, args ...any) { fmt.Fprintf(l.Out, format+"\n", args...) }
 
-// Run plays faults on the way of clients. After a run of all plays, it writes the table into benchmarks.md.
+// Run plays faults on the client path. After a run of all plays, it writes the table into benchmarks.md.
 func (o Outside) Run(ctx context.Context, in *lab.Lab) error {
 	trials, err := o.selectTrials()
 	if err != nil {
@@ -75,7 +75,8 @@ func (o Outside) Run(ctx context.Context, in *lab.Lab) error {
 	case err != nil || o.Short || len(o.Plays) > 0:
 		return err
 	case o.Pair:
-		return o.publishTable("pair", PairTable(trials), fmt.Sprintf("make outside ARGS='--pair --trials %d'", o.Trials))
+		table := fmt.Appendf(PairTable(trials), "\nThe columns keepalived and buoy have %d samples in each cell, and the others one.\n", o.Trials)
+		return o.publishTable("pair", table, "make outside ARGS=--pair")
 	}
 	return o.publishTable("outside", Table(trials), "make outside")
 }

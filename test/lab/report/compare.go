@@ -11,7 +11,7 @@ import (
 
 // askedTable has a row for each fault and system, with the time until the cloud is asked, which is the systems' own.
 func askedTable(r Results) []byte {
-	g := grid{head: []string{"Fault", "System", "Trials", "p50", "95 % interval of p50", "p95", "Longest", "Outage, p50"}, align: "llrrrrrr"}
+	g := grid{head: []string{"Fault", "System", "Samples", "p50", "95 % interval of p50", "p95", "Longest", "Outage, p50"}, align: "llrrrrrr"}
 	for _, f := range r.Faults {
 		title := escape(f.Title)
 		for _, system := range r.Systems {

@@ -14,9 +14,9 @@ func method(r Results) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "Measured on %s with buoy %s, on one machine, against a fake cloud that takes %s to move an address. ",
 		r.Date.UTC().Format("2006-01-02"), escape(r.Version), ms(r.AssignMS))
-	b.WriteString("The systems take turns, and each trial has a new cluster. Percentiles are nearest ranks. " +
-		"The interval of the p50 comes from the order of the trials, and assumes no distribution. " +
-		"[results.json](results.json) has every trial.\n")
+	b.WriteString("The systems take turns, and each sample has a new cluster. Percentiles are nearest ranks. " +
+		"The interval of the p50 comes from the order of the samples, and assumes no distribution. " +
+		"[results.json](results.json) has every sample.\n")
 	return b.Bytes()
 }
 
@@ -92,11 +92,11 @@ func odd(r Results) []byte {
 			trials = append(trials, r.trials(f.Key, s.Key)...)
 		}
 		for _, o := range oddities(trials) {
-			fmt.Fprintf(&b, "- %s: %s (%d of %s)\n", escape(r.name(s.Key)), escape(o.what), o.n, count(len(trials), "trial"))
+			fmt.Fprintf(&b, "- %s: %s (%d of %s)\n", escape(r.name(s.Key)), escape(o.what), o.n, count(len(trials), "sample"))
 		}
 	}
 	if b.Len() == 0 {
-		b.WriteString("Nothing was.\n")
+		b.WriteString("No sample had such a result.\n")
 	}
 	return b.Bytes()
 }

@@ -43,7 +43,7 @@ func (o Outages) Markdown() []byte {
 	fmt.Fprintf(&b, "\nThe longest time without an answer, as p50 / longest of %s, and medians of the failed requests and the moves. "+
 		"A client sends a request each 5 ms, on a new connection, and waits 250 ms. "+
 		"Measured on %s with buoy %s on %d cores, load %.1f, by `make outages`.\n",
-		count(trials, "trial"), o.Date.Format(time.DateOnly), o.Version, o.Machine.Cores, o.Machine.Load1)
+		count(trials, "sample"), o.Date.Format(time.DateOnly), o.Version, o.Machine.Cores, o.Machine.Load1)
 	return b.Bytes()
 }
 

@@ -236,7 +236,7 @@ func (r Results) trials(fault, system string) []Trial {
 	return nil
 }
 
-// perCell says how many trials stand behind a figure: "10 trials", "7 to 10 trials".
+// perCell says how many samples stand behind a figure: "10 samples", "7 to 10 samples".
 func (r Results) perCell() string {
 	least, most := 0, 0
 	for _, c := range r.Cells {
@@ -248,9 +248,9 @@ func (r Results) perCell() string {
 		}
 	}
 	if least == most {
-		return count(most, "trial")
+		return count(most, "sample")
 	}
-	return fmt.Sprintf("%d to %s", least, count(most, "trial"))
+	return fmt.Sprintf("%d to %s", least, count(most, "sample"))
 }
 
 // name returns what the tables call a system.
