@@ -45,12 +45,17 @@ func TestFiguresOfAMonth(t *testing.T) {
 	}
 	cloud.SetLatency(dotest.Fixed(100 * time.Millisecond))
 	killed, stopped := reactionTimes(t, cloud, s.machines)
-	fmt.Fprintf(&b, "\nFrom the death of HAProxy until the cloud is asked, without the bridge, in %d trials each: %s after `systemctl stop haproxy`, and %s if "+
+	fmt.Fprintf(&b, "\nFrom the death of HAProxy until the cloud is asked, without the bridge, in %d samples each: %s after `systemctl stop haproxy`, and %s if "+
 		"systemd does not manage it.\n\n", reactions, stopped, killed)
 	fmt.Fprintf(&b, "Measured on %s with buoy %s on %d cores, load %s, by `make month`.\n",
 		time.Now().UTC().Format(time.DateOnly), version, runtime.NumCPU(), load)
-	const page = "docs/benchmarks.md"
-	text, err := report.Update(read(t, page), "month", b.Bytes())
+	publish(t, "docs/benchmarks.md", "month", b.Bytes())
+}
+
+// publish writes figures into a block of a page.
+func publish(t *testing.T, page, block string, figures []byte) {
+	t.Helper()
+	text, err := report.Update(read(t, page), block, figures)
 	if err == nil {
 		err = os.WriteFile(page, text, 0o644)
 	}

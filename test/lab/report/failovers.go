@@ -1,0 +1,58 @@
+package report
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Failovers are what clients got on installed machines when the holder failed.
+type Failovers struct {
+	Date    time.Time
+	Version string // of buoy
+	Machine Machine
+	Systems []string
+	Rows    []OutageRow // all with the same cloud
+}
+
+// Headline returns the README's table, which has only the median waits and whether the address moved.
+func (f Failovers) Headline() []byte {
+	return f.tabulate(func(trials []Trial) string {
+		cell := ms(measure(trials, outage).P50)
+		if !slices.ContainsFunc(trials, func(t Trial) bool { return t.Moves > 0 }) {
+			cell += ", no move"
+		}
+		return cell
+	})
+}
+
+// Markdown returns the whole table, and how it was measured.
+func (f Failovers) Markdown() []byte {
+	b := bytes.NewBuffer(f.tabulate(func(trials []Trial) string {
+		var moves []string
+		for _, t := range trials {
+			moves = append(moves, fmt.Sprint(t.Moves))
+		}
+		return pair(measure(trials, outage).Summary) + "<br>moves: " + strings.Join(moves, ", ")
+	}))
+	fmt.Fprintf(b, "\nThe longest time without an answer, as p50 / longest of %s, and the moves in each sample. The cloud takes %s. "+
+		"Measured on %s with buoy %s on %d cores, load %.1f, by `make failovers`.\n",
+		count(len(f.Rows[0].Systems[0]), "sample"), seconds(float64(f.Rows[0].Cloud.Milliseconds())),
+		f.Date.Format(time.DateOnly), f.Version, f.Machine.Cores, f.Machine.Load1)
+	return b.Bytes()
+}
+
+// tabulate returns a table with a row for each fault, and a column for each system.
+func (f Failovers) tabulate(formatCell func([]Trial) string) []byte {
+	g := grid{head: append([]string{"On the holder"}, f.Systems...), align: "l" + strings.Repeat("r", len(f.Systems))}
+	for _, row := range f.Rows {
+		cells := []string{row.Fault}
+		for _, trials := range row.Systems {
+			cells = append(cells, formatCell(trials))
+		}
+		g.add(cells...)
+	}
+	return g.bytes()
+}

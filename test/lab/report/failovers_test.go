@@ -1,0 +1,22 @@
+package report
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// The README may say "no move" only if no sample had one.
+func TestFailoversTellOfEachMove(t *testing.T) {
+	stayed := []Trial{{Outage: at(30)}, {Outage: at(10)}, {Outage: at(20)}}
+	movedOnce := []Trial{{Outage: at(100)}, {Outage: at(3100), Moves: 1}, {Outage: at(200)}}
+	f := Failovers{Systems: []string{"a", "b"}, Rows: []OutageRow{{Fault: "crash", Cloud: 3 * time.Second, Systems: [][]Trial{stayed, movedOnce}}}}
+	if got, want := string(f.Headline()), "| crash | 20 ms, no move | 200 ms |\n"; !strings.HasSuffix(got, want) {
+		t.Errorf("the headline lacks %q:\n%s", want, got)
+	}
+	for _, want := range []string{"| 20 / 30 ms<br>moves: 0, 0, 0 | 200 ms / 3.10 s<br>moves: 0, 1, 0 |", "of 3 samples", "The cloud takes 3 s."} {
+		if got := string(f.Markdown()); !strings.Contains(got, want) {
+			t.Errorf("the table lacks %q:\n%s", want, got)
+		}
+	}
+}

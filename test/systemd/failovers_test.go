@@ -1,0 +1,233 @@
+//go:build full
+
+package systemd
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/lab/report"
+	"github.com/buoy-lb/buoy/test/testutil"
+)
+
+const (
+	failoverCloud   = 3 * time.Second // how long the cloud takes to move the address
+	failoverSamples = 5               // of each fault and system
+)
+
+// failoverScene is three machines from `buoy setup`, on which the systems take turns.
+type failoverScene struct {
+	*scene
+	cloud *dotest.Server
+}
+
+// failoverSystem is a column of the table. start starts it on machines whose services are all stopped, and waits until it is at rest.
+type failoverSystem struct {
+	name  string
+	start func(*failoverScene)
+}
+
+var failoverSystems = []failoverSystem{
+	{"buoy with the bridge", func(s *failoverScene) { s.startBuoy(true) }},
+	{"buoy", func(s *failoverScene) { s.startBuoy(false) }},
+	{"keepalived, well tuned", (*failoverScene).startKeepalived},
+}
+
+// failoverFault is a row of the table. A fault without an end is one that systemd repairs.
+type failoverFault struct {
+	name       string
+	begin, end func(*machine)
+}
+
+var failoverFaults = []failoverFault{
+	{name: "HAProxy crashes, and systemd restarts it", begin: signalWorker(unix.SIGKILL)},
+	{name: "HAProxy hangs", begin: signalWorker(unix.SIGSTOP), end: signalWorker(unix.SIGCONT)},
+	{
+		name:  "the machine is lost",
+		begin: func(m *machine) { run(m.t, "ip", "link", "set", m.name, "nomaster") },
+		end:   func(m *machine) { run(m.t, "ip", "link", "set", m.name, "master", "vpc") },
+	},
+}
+
+func signalWorker(signal unix.Signal) func(*machine) {
+	return func(m *machine) { m.must(unix.Kill(m.haproxy("--newest"), signal)) }
+}
+
+// TestFiguresOfFailovers writes into the README and the benchmarks how long clients get no answer when the holder fails.
+func TestFiguresOfFailovers(t *testing.T) {
+	version := os.Getenv("BUOY_FAILOVERS")
+	if version == "" {
+		t.Skip("run it with: make failovers")
+	}
+	figures := report.Failovers{Date: time.Now().UTC(), Version: version, Machine: report.Machine{Cores: runtime.NumCPU()}}
+	if _, err := fmt.Sscan(string(read(t, "/proc/loadavg")), &figures.Machine.Load1); err != nil {
+		t.Fatal(err)
+	}
+	for _, system := range failoverSystems {
+		figures.Systems = append(figures.Systems, system.name)
+	}
+	s := installFailoverSystems(t)
+	for _, fault := range failoverFaults {
+		row := report.OutageRow{Fault: fault.name, Cloud: failoverCloud, Systems: make([][]report.Trial, len(failoverSystems))}
+		for range failoverSamples {
+			for i, system := range failoverSystems {
+				s.reset()
+				system.start(s)
+				sample := s.suffer(fault)
+				t.Logf("%s; %s: %.0f ms without an answer, %d moves", fault.name, system.name, *sample.Outage, sample.Moves)
+				row.Systems[i] = append(row.Systems[i], sample)
+			}
+		}
+		figures.Rows = append(figures.Rows, row)
+	}
+	publish(t, "README.md", "failovers", figures.Headline())
+	publish(t, "docs/benchmarks.md", "failovers", figures.Markdown())
+}
+
+// installFailoverSystems sets the machines up. The folders plain and bridged keep the files from before and after `buoy setup --bridge`.
+func installFailoverSystems(t *testing.T) *failoverScene {
+	t.Helper()
+	const keepFiles = "mkdir %[1]s; cp -p /etc/haproxy/haproxy.cfg /etc/buoy/buoy.yaml %[1]s/"
+	s := &failoverScene{scene: newScene(t)}
+	s.cloud = s.bootOnDigitalOcean(0)
+	routeReservedIP(t, s.cloud)
+	keepApplied(t, "ip", func() string {
+		at, via := s.deliver()
+		if s.cloud.Holder(floatingIP) == 0 {
+			return "route replace blackhole " + at
+		}
+		return "route replace " + at + " via " + via
+	})
+	s.setUp()
+	each(s.machines, fmt.Sprintf(keepFiles, "plain"))
+	s.takesAdvice()
+	each(s.machines, fmt.Sprintf(keepFiles, "bridged"))
+	for i, m := range s.machines {
+		m.installTunedKeepalived(i)
+	}
+	return s
+}
+
+// reset stops all services, and puts the address on lb1. Each sample begins with a new cluster, because former faults count.
+func (s *failoverScene) reset() {
+	s.t.Helper()
+	s.cloud.SetLatency(dotest.Fixed(0))
+	each(s.machines, "systemctl stop keepalived buoy buoy-bridge; systemctl stop haproxy; systemctl reset-failed; rm -rf /var/lib/buoy/*")
+	testutil.Eventually(s.t, "the cloud has put the address on lb1", func() bool {
+		_ = s.cloud.Steal(floatingIP, firstDroplet+1) // It is refused if lb1 has the address, or another move has not ended.
+		return s.cloud.Holder(floatingIP) == firstDroplet+1
+	})
+}
+
+func (s *failoverScene) startBuoy(bridged bool) {
+	s.t.Helper()
+	folder := "plain"
+	if bridged {
+		folder = "bridged"
+	}
+	each(s.machines, fmt.Sprintf("cp -p %[1]s/haproxy.cfg /etc/haproxy/; cp -p %[1]s/buoy.yaml /etc/buoy/; systemctl start haproxy buoy buoy-bridge", folder))
+	lb1 := s.machines[0]
+	lb1.run("buoy init")
+	for _, m := range s.machines[1:] {
+		m.run("buoy join " + lb1.address)
+	}
+	lb1.awaitStatus("all is at rest", func(v view.Status) bool {
+		hasOtherBridge := func(m view.Member) bool { return m.UsesBridge != bridged }
+		return hasNoFinding(v) && v.IsSettled() && v.Raft.Tolerates == 1 && v.Raft.Leader == lb1.name && !slices.ContainsFunc(v.Members, hasOtherBridge)
+	})
+}
+
+// suffer causes a fault on lb1, and returns what a client has noticed of it.
+func (s *failoverScene) suffer(fault failoverFault) report.Trial {
+	s.t.Helper()
+	lb1 := s.machines[0]
+	s.served(lb1.name)
+	s.cloud.SetLatency(dotest.Fixed(failoverCloud))
+	c := startEagerClient(s.t, s.deliver)
+	time.Sleep(2*time.Second + rand.N(time.Second)) // The fault must not always meet the checks at the same point.
+	fault.begin(lb1)
+	if fault.end == nil {
+		time.Sleep(failoverCloud + 2*time.Second) // for a move that is not needed
+		s.served("lb1", "lb2", "lb3")
+	} else {
+		testutil.Eventually(s.t, "the address has left lb1", func() bool { return s.cloud.Holder(floatingIP) != firstDroplet+1 })
+		s.served("lb2", "lb3")
+		defer fault.end(lb1)
+	}
+	time.Sleep(500 * time.Millisecond) // The client, too, must have had an answer.
+	gap, moves := c.stop()
+	return report.Trial{Outage: new(gap.Seconds() * 1e3), Moves: moves}
+}
+
+// tunedKeepalived is the lab's well-tuned configuration with its script. track_process does not work in a machine of this package,
+// because the kernel reports ended processes only to its first namespace. The arguments are the priority, the machine's own
+// address, its peers, and its droplet.
+const tunedKeepalived = `global_defs {
+    vrrp_version 3
+    script_user root
+    enable_script_security
+}
+vrrp_script monitor {
+    script "/usr/local/bin/check-monitor"
+    interval 1
+    timeout 2
+    fall 1
+}
+vrrp_instance VI_1 {
+    interface eth1
+    state BACKUP
+    virtual_router_id 33
+    priority %d
+    advert_int 0.1
+    unicast_src_ip %s
+    unicast_peer {
+        %s
+    }
+    virtual_ipaddress {
+        10.114.0.100/20
+    }
+    track_script {
+        monitor
+    }
+    notify_master "/usr/local/bin/assign-ip 203.0.113.10 %d"
+}
+`
+
+// checkMonitor asks as often and as patiently as buoy's check. keepalived 2.2 runs a script at most once a second, so each run asks
+// five times.
+var checkMonitor = "#!/bin/sh\nexec curl --silent --fail --fail-early --rate 5/s --max-time 0.52" + strings.Repeat(" http://127.0.0.1/buoy-health", 5) + "\n"
+
+// installTunedKeepalived writes keepalived's files on the machine with this index.
+func (m *machine) installTunedKeepalived(index int) {
+	m.t.Helper()
+	peers := slices.Delete([]string{formatPrivateAddress(0), formatPrivateAddress(1), formatPrivateAddress(2)}, index, index+1)
+	m.write("/etc/keepalived/keepalived.conf", fmt.Sprintf(tunedKeepalived, 150-10*index, m.address, strings.Join(peers, "\n        "), firstDroplet+index+1))
+	m.write("/usr/local/bin/check-monitor", checkMonitor)
+	m.write("/usr/local/bin/assign-ip", assignIP)
+	m.write("/root/do-token", token+"\n")
+	m.run("chmod 755 /usr/local/bin/check-monitor /usr/local/bin/assign-ip")
+}
+
+// startKeepalived starts lb1 first, so that no backup asks the cloud.
+func (s *failoverScene) startKeepalived() {
+	s.t.Helper()
+	const start = "cp -p plain/haproxy.cfg /etc/haproxy/; systemctl start haproxy; systemctl start keepalived"
+	const state = `journalctl --output cat _SYSTEMD_INVOCATION_ID=$(systemctl show --property InvocationID --value keepalived) | grep STATE | tail -n 1`
+	lb1, backups := s.machines[0], s.machines[1:]
+	lb1.run(start)
+	lb1.until("it is the master", state, "Entering MASTER STATE")
+	each(backups, start)
+	for _, m := range backups {
+		m.until("it is a backup", state, "Entering BACKUP STATE")
+	}
+}
