@@ -42,6 +42,7 @@ const (
 	RefusedAddressMoving RefusalKind = "address_moving" // init: the cloud is moving a floating IP
 	RefusedNameTaken     RefusalKind = "name_taken"     // join: Member has the name of the node
 	RefusedUnreachable   RefusalKind = "unreachable"    // join: the leader cannot reach the node at Member
+	RefusedGivenUp       RefusalKind = "given_up"       // transfer: it was ordered, and the leader has given up the order
 )
 
 // Refuse returns a RefusedError of the given kind. Its Message is fact followed by advice, so advice must begin with
