@@ -27,6 +27,8 @@
 //
 // writes what is printed now into the pages: read the diff.
 //
+// A block of language text is copied from machines that `buoy setup` has installed, for faults that a sandbox cannot have.
+//
 // A block of language sh is for machines that are not at hand here. TestEveryCommandIsTyped keeps
 // the list of who types them.
 package docs

@@ -16,17 +16,7 @@ import (
 // TestQuotedErrorsExist: each message that errors.md quotes in the first column of a table is a text
 // of the program. Words in capitals stand for what the program puts in, … for the rest of the text.
 func TestQuotedErrorsExist(t *testing.T) {
-	said := map[string]bool{}
-	for _, folder := range []string{"assigner", "cluster", "cmd", "fsm", "healthcheck", "internal"} {
-		if err := filepath.WalkDir(filepath.Join("..", folder), func(path string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-				return err
-			}
-			return addTexts(said, path)
-		}); err != nil {
-			t.Fatal(err)
-		}
-	}
+	said := readTexts(t)
 	quotes := 0
 	for _, cell := range firstColumn.FindAllStringSubmatch(read(t, "errors.md"), -1) {
 		for _, quote := range span.FindAllStringSubmatch(cell[1], -1) {
@@ -39,6 +29,23 @@ func TestQuotedErrorsExist(t *testing.T) {
 	if quotes < 60 {
 		t.Errorf("%d quotes: this test no longer reads the page", quotes)
 	}
+}
+
+// readTexts returns the shapes of all texts of the program.
+func readTexts(t *testing.T) map[string]bool {
+	t.Helper()
+	said := map[string]bool{}
+	for _, folder := range []string{"assigner", "cluster", "cmd", "fsm", "healthcheck", "internal"} {
+		if err := filepath.WalkDir(filepath.Join("..", folder), func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+				return err
+			}
+			return addTexts(said, path)
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return said
 }
 
 var (

@@ -140,7 +140,7 @@ func TestMakeTargetsExist(t *testing.T) {
 // TestLinksLeadSomewhere follows the links within the repository, to the heading.
 func TestLinksLeadSomewhere(t *testing.T) {
 	named := map[string]map[string]bool{} // by file
-	for _, path := range pages(t) {
+	for _, path := range append(pages(t), otherPages(t)...) {
 		for _, m := range link.FindAllStringSubmatch(block.ReplaceAllString(read(t, path), ""), -1) {
 			target, fragment, _ := strings.Cut(m[1], "#")
 			if strings.Contains(target, "://") {
@@ -160,6 +160,40 @@ func TestLinksLeadSomewhere(t *testing.T) {
 			if fragment != "" && !named[file][fragment] {
 				t.Errorf("%s: no heading for %s", path, m[1])
 			}
+		}
+	}
+}
+
+// otherPages returns the pages outside the manual, such as the changelog and the design notes.
+func otherPages(t *testing.T) (found []string) {
+	t.Helper()
+	for _, pattern := range []string{"../[CS]*.md", "../examples/*.md", "../*/DESIGN.md", "../*/*/DESIGN.md"} {
+		paths, _ := filepath.Glob(pattern) // The patterns are valid.
+		found = append(found, paths...)
+	}
+	return found
+}
+
+// TestNamedAnchorsExist: each heading that a message, a unit or an alert rule names exists. So do those that the supported builds
+// name, because their messages and rules outlive an upgrade.
+func TestNamedAnchorsExist(t *testing.T) {
+	named := []string{"errors.md#who-leads", "membership.md#upgrading"}
+	for _, folder := range []string{"assigner", "cluster", "cmd", "examples", "fsm", "healthcheck", "internal", "packaging"} {
+		err := filepath.WalkDir("../"+folder, func(path string, entry fs.DirEntry, err error) error {
+			if err == nil && entry.Type().IsRegular() {
+				named = append(named, findAll(`docs/([\w-]+\.md(?:#[\w-]+)?)`, read(t, path))...)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	slices.Sort(named)
+	for _, name := range slices.Compact(named) {
+		file, fragment, _ := strings.Cut(name, "#")
+		if page := read(t, file); fragment != "" && !anchors(page)[fragment] {
+			t.Errorf("no heading for %s", name)
 		}
 	}
 }

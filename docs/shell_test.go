@@ -20,7 +20,7 @@ var typists = map[string]string{
 	"by-hand.md: make deb":                 "test/systemd/service_test.go",
 	"by-hand.md: sha256sum":                "test/systemd/package_test.go",
 	"by-hand.md: tar -xzf buoy_":           "test/systemd/package_test.go",
-	"membership.md: apt install":           "test/systemd/package_test.go",
+	"upgrading.md: apt install":            "test/systemd/package_test.go",
 	"probe.md: mkdir /srv/who":             "cmd/buoy/testdata/e2e/probe.txtar",
 	"probe.md: export DO_TOKEN":            "cmd/buoy/testdata/e2e/probe.txtar",
 	"probe.md: export HCLOUD_TOKEN":        "cmd/buoy/testdata/e2e/probe.txtar",

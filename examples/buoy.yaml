@@ -1,7 +1,7 @@
 # /etc/buoy/buoy.yaml: every key, with its default.
 #
 # cluster, node.listen, floating_ips and provider are required; of the rest, keep what you
-# change. Only node and priority differ between members. `buoy check` checks this file offline.
+# change. docs/configuration.md says which keys must agree on all members. `buoy check` checks this file offline.
 # Durations are written as 300ms, 5s, 1m30s.
 
 cluster: web                        # the same on all members: a-z, 0-9, -

@@ -42,7 +42,7 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="BuoyAddressNotHeld",alertstate="firing",cluster="web",ip="203.0.113.10",severity="critical"}', value: 1}
 
-  # One cluster has lost its majority, the other has not, and one of its members is cut off.
+  # One cluster has lost its majority, the other has not, and one of its members is isolated.
   - name: no leader
     interval: 1m
     input_series:

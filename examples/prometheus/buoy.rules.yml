@@ -51,7 +51,7 @@ groups:
         annotations:
           summary: "The floating IPs of cluster {{ $labels.cluster }} have failed over {{ $value }} times in an hour"
           description: Each move cuts some connections. "buoy history" says why. Drain the member that keeps failing until it is repaired.
-          runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/errors.md#who-leads
+          runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/moves.md#damping
 
       # If clients do not reach the holder, BuoyAddressNotHeld fires too.
       - alert: BuoyMemberPubliclyUnreachable
@@ -141,4 +141,4 @@ groups:
         annotations:
           summary: "Members of cluster {{ $labels.cluster }} have run different releases of buoy for a day"
           description: Two consecutive releases work together, so clients are served. Finish this upgrade before the next one.
-          runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/membership.md#upgrading
+          runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/upgrading.md

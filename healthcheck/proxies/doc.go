@@ -1,6 +1,6 @@
 // Package proxies turns HAProxy's table of frontends, backends and servers (`show stat`) into facts about what clients get.
 //
-// The package only computes: it reads no clock and opens no socket. The caller repeats these steps:
+// DESIGN.md has the rules. The package only computes: it reads no clock and opens no socket. The caller repeats these steps:
 //
 //  1. [History.NextRequest] says which lines to request from HAProxy, and when.
 //  2. [Parse] reads the answer.
