@@ -142,7 +142,7 @@ func TestLocalJoinCancelled(t *testing.T) {
 	}
 	select {
 	case <-ended:
-	case <-time.After(2 * time.Minute):
+	case <-time.After(90 * time.Second): // less than the limit of a join
 		t.Error("the daemon goes on joining")
 	}
 }
@@ -217,7 +217,7 @@ func TestLongJoinOutlivesTheReadTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := &fakeNode{join: func(ctx context.Context, _ string, _ func(string)) error {
 			select {
-			case <-time.After(2 * time.Minute):
+			case <-time.After(90 * time.Second): // less than the limit of a join
 				return nil
 			case <-ctx.Done():
 				return ctx.Err()
