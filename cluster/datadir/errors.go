@@ -49,8 +49,8 @@ func addRemedy(path string, err error) error {
 	owner := fmt.Sprintf("everything in it must belong to the daemon's user: chown -R %d:%d %s", os.Geteuid(), os.Getegid(), path)
 	for errno, todo := range map[unix.Errno]string{
 		unix.EROFS:  "see dmesg for the reason, and mount it read-write",
-		unix.ENOSPC: "delete files there, or enlarge the disk: df -h and df -i show what is full",
-		unix.EDQUOT: "delete files there, or raise the quota",
+		unix.ENOSPC: "make room on that disk, but keep the files of the data directory: df -h and df -i show what is full",
+		unix.EDQUOT: "raise the quota, or make room, but keep the files of the data directory",
 		unix.EIO:    "the disk fails: see dmesg",
 		unix.EACCES: owner,
 		unix.EPERM:  owner,

@@ -28,7 +28,7 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 	fill()
-	if _, err := Open(path, "web", "lb1"); err == nil || !strings.Contains(err.Error(), "no space left on device; delete files there") {
+	if _, err := Open(path, "web", "lb1"); err == nil || !strings.Contains(err.Error(), "no space left on device; make room on that disk") {
 		t.Errorf("first start: %v", err)
 	}
 	if err := os.Remove(ballast); err != nil {

@@ -21,9 +21,9 @@ func CheckDiskSpace(dir string) (free uint64, err error) {
 	switch {
 	case free < minFreeBytes:
 		err = remedy.Add(fmt.Errorf("%s: only %d MiB are free, and buoy needs %d", dir, free>>20, minFreeBytes>>20),
-			"delete files there or enlarge the disk, and check with %s", remedy.Commandf("df -h %s", dir))
+			"make room on that disk, but keep the files of the data directory, and check with %s", remedy.Commandf("df -h %s", dir))
 	case disk.Files > 0 && disk.Ffree == 0: // Some file systems do not count inodes.
-		err = remedy.Add(fmt.Errorf("%s: no inode is free", dir), "delete files there, and check with %s", remedy.Commandf("df -i %s", dir))
+		err = remedy.Add(fmt.Errorf("%s: no inode is free", dir), "delete files on that disk, but keep those of the data directory, and check with %s", remedy.Commandf("df -i %s", dir))
 	}
 	return free, err
 }

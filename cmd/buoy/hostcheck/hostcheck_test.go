@@ -28,7 +28,7 @@ func wantError(t *testing.T, err error, fact, todo string) {
 
 func TestSpace(t *testing.T) {
 	_, err := CheckDiskSpace("/proc") // has none
-	wantError(t, err, "/proc: only 0 MiB are free, and buoy needs 64", `delete files there or enlarge the disk, and check with "df -h /proc"`)
+	wantError(t, err, "/proc: only 0 MiB are free, and buoy needs 64", `make room on that disk, but keep the files of the data directory, and check with "df -h /proc"`)
 }
 
 func TestClock(t *testing.T) {
