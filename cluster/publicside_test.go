@@ -27,7 +27,7 @@ const (
 	membersBanned publicFault = "members banned" // clients get in
 )
 
-// publicSide is the internet of a world: the client path, of the members' probes, and to the API. It translates the floating
+// publicSide is the internet of a world: the client path, and the paths of the members' probes and to the API. It translates the floating
 // IP to the holder's anchor address.
 type publicSide struct {
 	w *world
