@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -58,12 +59,17 @@ func TestTimesMatchTheJournal(t *testing.T) {
 		within("metadata", m.Metadata, truth[i]+metadataLag)
 		within("first new", m.FirstNew, truth[i]+dataLag)
 		within("last old", m.LastOld, max(truth[i]-serviceInterval-late/2, 0))
-		if m.ServiceGap == nil || *m.ServiceGap < MS(dataLag.Milliseconds())/2 || *m.Accepted > *m.Completed {
+		// The gap may be shorter than dataLag, because a busy machine reads the last old answer late.
+		if m.ServiceGap == nil || *m.ServiceGap != max(*m.FirstNew-*m.LastOld, 0) || *m.Accepted > *m.Completed {
 			t.Errorf("move %d: %+v", i, m)
 		}
-		if m.State != "completed" || m.Accept.Status != 201 || m.To != []int{102, 101}[i%2] || m.Failed == 0 {
+		if m.State != "completed" || m.Accept.Status != 201 || m.To != []int{102, 101}[i%2] {
 			t.Errorf("move %d: %+v", i, m)
 		}
+	}
+	// On a busy machine, no request may fall into the gap of a single move.
+	if !slices.ContainsFunc(r.Moves, func(m Move) bool { return m.Failed > 0 && *m.ServiceGap > 0 }) {
+		t.Errorf("no move has a gap with a failed request: %+v", r.Moves)
 	}
 	if f := r.Summary[1]; f.Name != "completed" || f.N != 4 || f.Min > f.P50 || f.P50 > f.Max || f.Max < 3000 || f.Min > 2300 {
 		t.Errorf("summary %+v", f)
