@@ -114,9 +114,14 @@ func (t *Transport) DropDeadConnections(ctx context.Context) {
 
 // CloseAllConnections also closes the connections that are in use, so that their requests fail at once.
 func (t *Transport) CloseAllConnections() {
-	t.CloseIdleConnections()
+	// The list comes first, because a request that fails may open a new connection at once.
+	var old []*guardedConn
 	for conn := range t.open.Range {
-		_ = conn.(*guardedConn).Close()
+		old = append(old, conn.(*guardedConn))
+	}
+	t.CloseIdleConnections()
+	for _, conn := range old {
+		_ = conn.Close()
 	}
 }
 

@@ -150,3 +150,34 @@ func TestUrgentReadsCountAgainstTheLimit(t *testing.T) {
 		}
 	})
 }
+
+// closeHook is a connection that calls a function when it is closed.
+type closeHook struct {
+	net.Conn
+	onClose func()
+}
+
+func (c closeHook) Close() error {
+	c.onClose()
+	return nil
+}
+
+// A request that loses its connection may open the next one at once, and that one must stay open.
+func TestCloseAllConnectionsSparesNewOnes(t *testing.T) {
+	const connections = 100
+	transport := &Transport{Transport: &http.Transport{}}
+	open := func(onClose func()) {
+		transport.open.Store(&guardedConn{Conn: closeHook{onClose: onClose}, all: &transport.open}, nil)
+	}
+	closedOld, closedNew := 0, 0
+	for range connections {
+		open(func() {
+			closedOld++
+			open(func() { closedNew++ })
+		})
+	}
+	transport.CloseAllConnections()
+	if closedOld != connections || closedNew != 0 {
+		t.Errorf("%d of %d old connections are closed, and %d new ones", closedOld, connections, closedNew)
+	}
+}
