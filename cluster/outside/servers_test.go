@@ -14,6 +14,7 @@ import (
 
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/protocol"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // In the tests of the Comparer, the machines are loopback addresses, and the kernel's routes are simulated.
@@ -25,32 +26,22 @@ var (
 // portServer serves a listener until the test ends. A nil portServer stands for a closed port.
 type portServer func(*testing.T, net.Listener)
 
-// startPort starts the same port on the standby and on the holder, and returns it.
+// startPort starts the same port on the standby and on the holder, and returns it. A nil server leaves the port closed there.
 func startPort(t *testing.T, standby, holder portServer) uint16 {
 	t.Helper()
-	for range 10 { // The port may be in use at the second address.
-		first, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(netip.AddrPortFrom(standbyAddr, 0)))
+	port := testutil.FreePort(t).Port()
+	for address, serve := range map[netip.Addr]portServer{standbyAddr: standby, holderAddr: holder} {
+		if serve == nil {
+			continue
+		}
+		l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(netip.AddrPortFrom(address, port)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		port := first.Addr().(*net.TCPAddr).AddrPort().Port()
-		second, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(netip.AddrPortFrom(holderAddr, port)))
-		if err != nil {
-			first.Close()
-			continue
-		}
-		for l, serve := range map[net.Listener]portServer{first: standby, second: holder} {
-			if serve == nil {
-				l.Close()
-				continue
-			}
-			t.Cleanup(func() { l.Close() })
-			serve(t, l)
-		}
-		return port
+		t.Cleanup(func() { l.Close() })
+		serve(t, l)
 	}
-	t.Fatal("no port is free at both addresses")
-	return 0
+	return port
 }
 
 // serveHandler serves HTTP, inside TLS unless config is nil.
