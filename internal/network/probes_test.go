@@ -104,7 +104,8 @@ func TestBothListsShowAConnection(t *testing.T) {
 			if got.Local == want.Local && got.Remote == want.Remote && got.Idle < time.Hour {
 				found++
 			}
-			return false // The next list must work all the same.
+			// Other tests may use this port at another address. After an early end, the next list must work all the same.
+			return found == 0
 		})
 		if err != nil || found != c.want {
 			t.Errorf("by netlink, at %v: found %d, %v", c.local, found, err)
