@@ -88,7 +88,7 @@ func (w *world) awaitPair(holder, voter string, within time.Duration) {
 		if time.Now().After(deadline) {
 			for _, n := range w.nodes {
 				if n.Node != nil {
-					w.t.Logf("%s: %s, voters %v", n.name, n.replica.Raft.State(), n.replica.Voters())
+					w.t.Logf("%s: %s, voters %v, status %+v", n.name, n.replica.Raft.State(), n.replica.Voters(), n.Status())
 				}
 			}
 			w.t.Fatalf("after %v %s has the address; want %s, and the only vote at %s", within, w.cloud.holder(), holder, voter)
