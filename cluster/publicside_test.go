@@ -27,8 +27,8 @@ const (
 	membersBanned publicFault = "members banned" // clients get in
 )
 
-// publicSide is the internet of a world: the client path, and the paths of the members' probes and to the API. It translates the floating
-// IP to the holder's anchor address.
+// publicSide is the internet of a world: it carries the clients' requests, the members' probes and the calls to the API. It
+// translates the floating IP to the holder's anchor address.
 type publicSide struct {
 	w *world
 

@@ -114,7 +114,7 @@ func (t *Transport) DropDeadConnections(ctx context.Context) {
 
 // CloseAllConnections also closes the connections that are in use, so that their requests fail at once.
 func (t *Transport) CloseAllConnections() {
-	// The list comes first, because a request that fails may open a new connection at once.
+	// List the connections before closing any, because a request that fails may open a new connection at once.
 	var old []*guardedConn
 	for conn := range t.open.Range {
 		old = append(old, conn.(*guardedConn))

@@ -26,7 +26,7 @@ var (
 // portServer serves a listener until the test ends. A nil portServer stands for a closed port.
 type portServer func(*testing.T, net.Listener)
 
-// startPort starts the same port on the standby and on the holder, and returns it. A nil server leaves the port closed there.
+// startPort starts the same port on the standby and on the holder, and returns it.
 func startPort(t *testing.T, standby, holder portServer) uint16 {
 	t.Helper()
 	port := testutil.FreePort(t).Port()

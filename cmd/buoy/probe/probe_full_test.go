@@ -67,8 +67,8 @@ func TestTimesMatchTheJournal(t *testing.T) {
 			t.Errorf("move %d: %+v", i, m)
 		}
 	}
-	// On a busy machine, no request may fall into the gap of a single move.
-	if !slices.ContainsFunc(r.Moves, func(m Move) bool { return m.Failed > 0 && *m.ServiceGap > 0 }) {
+	// On a busy machine, the requests may miss the gap of some moves.
+	if !slices.ContainsFunc(r.Moves, func(m Move) bool { return m.Failed > 0 && m.ServiceGap != nil && *m.ServiceGap > 0 }) {
 		t.Errorf("no move has a gap with a failed request: %+v", r.Moves)
 	}
 	if f := r.Summary[1]; f.Name != "completed" || f.N != 4 || f.Min > f.P50 || f.P50 > f.Max || f.Max < 3000 || f.Min > 2300 {
