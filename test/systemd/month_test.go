@@ -198,7 +198,7 @@ func (s *scene) rest(after string) {
 			}
 			switch {
 			case !hasNoFinding(v) || v.Pair != s.pair || !survivesLoss || a.State != view.AddressClaimed || a.Moving != nil:
-				return fmt.Errorf("%s (this host has stalled: %v): %s", m.name, hostHasStalled.Load(), m.try("buoy status"))
+				return fmt.Errorf("%s\nsays %s; this host has stalled: %v", m.try("buoy status"), m.name, hostHasStalled.Load())
 			case !m.visitors.Load().page.Load():
 				return fmt.Errorf("%s: the status page is not open", m.name)
 			}

@@ -54,12 +54,24 @@ func watchProcessor(t *testing.T, processor int) {
 		t.Errorf("cannot watch processor %d: %v", processor, err)
 		return
 	}
-	const interval = 10 * time.Millisecond
-	for last := time.Now(); !hostHasStalled.Load() && clock.Sleep(t.Context(), interval) == nil; last = time.Now() {
-		if gap := time.Since(last); gap >= longStall && !hostHasStalled.Swap(true) {
-			t.Logf("processor %d of this host has stalled for %v, so buoy may warn about elections", processor, gap)
+	for !hostHasStalled.Load() && t.Context().Err() == nil {
+		if delay := measureDelay(t.Context()); delay >= longStall && !hostHasStalled.Swap(true) {
+			t.Logf("processor %d of this host has stalled for %v, so buoy may warn about elections", processor, delay)
 		}
 	}
+}
+
+// measureDelay sleeps several times, and returns how late it has woken in all. A heartbeat and its answer also wake several threads
+// in turn, so short stalls add up for them too.
+func measureDelay(ctx context.Context) time.Duration {
+	const sleeps, interval = 6, 10 * time.Millisecond
+	began := time.Now()
+	for range sleeps {
+		if clock.Sleep(ctx, interval) != nil {
+			return 0
+		}
+	}
+	return time.Since(began) - sleeps*interval
 }
 
 // isDueToStalls reports whether a finding with this code and severity is what stalls of this host cause.
