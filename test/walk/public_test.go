@@ -14,7 +14,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/network"
 )
 
-// This file has the public network: the client path, and the paths of the members' probes and to the cloud's API.
+// This file has the public network, which carries the clients' requests, the members' probes and the calls to the cloud's API.
 
 // publicFault is what is wrong with the public side of one machine.
 type publicFault string
