@@ -161,7 +161,7 @@ func (k Keepalived) Prepare(_ context.Context, b *Balancer) error {
 func (k Keepalived) writeConfig(b *Balancer) error {
 	// keepalived 2.2 insists on a virtual address. It gets an unused one, unless it must add the floating IP.
 	values := map[string]any{"K": k, "B": b, "Process": b.haproxyName, "Priority": b.Priority, "Address": "10.114.0.100/24"}
-	if b.world.opts.Public == Hetzner {
+	if network := b.world.opts.Public; network == Hetzner || network == Layer2 {
 		values["Address"] = FloatingIP.String() + "/32 dev pub"
 	}
 	if k.Highest != 0 {

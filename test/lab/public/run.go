@@ -191,6 +191,10 @@ func (s *site) play(t *Trial) error {
 		s.startVisitors()
 	}
 	s.pause(clientsFor)
+	// No judge looks at keepalived's results, so a mistake in its set-up would be published as its outage.
+	if _, isDown := s.outage(clock.Boottime() - clientsFor); t.Keepalived && isDown {
+		return errors.New("keepalived has served no client before the fault")
+	}
 	if t.Play.prepare != nil {
 		t.Play.prepare(s)
 		s.pause(preparedFor)
