@@ -36,9 +36,10 @@ type fakeMachine struct {
 	actions       []string         // all that setup has asked of systemd and of the daemon
 	errors        map[string]error // by the beginning of an action
 	faults        []fault
-	bridged       bool // the cluster that it joins uses the bridge
-	size          int  // of that cluster after the join
-	partnerHasKey bool // the second of two members has `pair: true`
+	nextStatuses  []view.Status // what the daemon answers before it answers with status again
+	bridged       bool          // the cluster that it joins uses the bridge
+	size          int           // of that cluster after the join
+	partnerHasKey bool          // the second of two members has `pair: true`
 
 	shared string         // the configuration that it gets with a code
 	kind   clouds.Cloud   // the zero Cloud unless the test puts it into a known cloud
@@ -207,6 +208,11 @@ func (f *fakeMachine) becomeMember(size int) {
 func (f *fakeMachine) Status(context.Context) (view.Status, error) {
 	if f.status == nil {
 		return view.Status{}, syscall.ECONNREFUSED
+	}
+	if len(f.nextStatuses) > 0 {
+		next := f.nextStatuses[0]
+		f.nextStatuses = f.nextStatuses[1:]
+		return next, nil
 	}
 	return *f.status, nil
 }

@@ -133,8 +133,20 @@ func (s *Setup) pairMember(ctx context.Context, m *machineFacts) error {
 // become a pair.
 func (s *Setup) awaitPair(ctx context.Context) (view.Status, error) {
 	if c, err := config.Load(s.Config); err == nil && c.Pair {
-		isDecided := func(v view.Status) bool { return v.Pair || len(v.Members) != 2 }
-		_ = s.awaitStatus(ctx, pairTimeout, "waiting for the other member", isDecided) // printNextSteps says what is missing.
+		var last view.Status
+		keepAndJudge := func(v view.Status) bool {
+			last = v
+			return len(v.Members) != 2 || (v.Pair && isFromInformedLeader(v))
+		}
+		if s.awaitStatus(ctx, pairTimeout, "waiting for the other member", keepAndJudge) == nil {
+			return last, nil // A later status might come from the moment in which the vote passes.
+		}
 	}
-	return s.Client().Status(ctx)
+	return s.Client().Status(ctx) // printNextSteps says what is missing.
+}
+
+// isFromInformedLeader reports whether v comes from a leader that has heard from the members. Only such a status says whether
+// they use the bridge. A new leader verifies an address only after it has asked them.
+func isFromInformedLeader(v view.Status) bool {
+	return slices.ContainsFunc(v.Addresses, func(a view.Address) bool { return a.VerifiedAt != nil })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 var shared = []netip.Addr{addr("10.114.0.100")}
@@ -153,6 +154,26 @@ func TestLostConfiguration(t *testing.T) {
 		t.Errorf("--bridge: %v", err)
 	}
 	f.wantActions()
+}
+
+// The vote passes to a machine that has joined a pair. In that moment, the status does not say that the holder uses the bridge.
+func TestPairIsReadFromAnInformedLeader(t *testing.T) {
+	f := newFakeMember(t)
+	f.write("buoy.yaml", "pair: true\n"+f.read("buoy.yaml"))
+	f.becomeMember(2)
+	passing := *f.status
+	passing.Pair = true
+	passing.Addresses = []view.Address{{IP: addr("10.114.0.100"), Holder: "lb1"}}
+	f.bridged = true
+	f.becomeMember(2)
+	informed := *f.status
+	informed.Pair = true
+
+	s, _ := f.prepare(Options{}, "")
+	f.nextStatuses = []view.Status{passing, passing, informed, passing}
+	if status, err := s.awaitPair(t.Context()); err != nil || !status.BridgeInUse() {
+		t.Errorf("setup does not see the bridge: %+v, %v", status.Members, err)
+	}
 }
 
 // TestJoinOffersTheBridge: the lines are offered only where the bridge is in use, and the machine is a member in any case.
