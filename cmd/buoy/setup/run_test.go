@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
@@ -171,9 +172,11 @@ func TestPairIsReadFromAnInformedLeader(t *testing.T) {
 
 	s, _ := f.prepare(Options{}, "")
 	f.nextStatuses = []view.Status{passing, passing, informed, passing}
-	if status, err := s.awaitPair(t.Context()); err != nil || !status.BridgeInUse() {
-		t.Errorf("setup does not see the bridge: %+v, %v", status.Members, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		if status, err := s.awaitPair(t.Context()); err != nil || !status.BridgeInUse() {
+			t.Errorf("setup does not see the bridge: %+v, %v", status.Members, err)
+		}
+	})
 }
 
 // TestJoinOffersTheBridge: the lines are offered only where the bridge is in use, and the machine is a member in any case.
