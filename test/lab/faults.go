@@ -169,7 +169,7 @@ func daemonFaults() []Fault {
 		{
 			Key: "daemon-killed-asking", Title: "daemon killed (-9) while it asks the cloud", Own: true, Moves: true,
 			Touches: []string{"daemon", "haproxy", "cloud"},
-			Note:    "Its HAProxy is dead, so no client is served. The next leader waits until its ticket has expired.",
+			Note:    "Its HAProxy is dead, so no client is served. The next leader waits until the ticket of the killed daemon has expired.",
 			Begin:   killAsking,
 			End: func(ctx context.Context, s *Scene) error {
 				return errors.Join(s.leaderBeside(s.Victim).StartDaemon(ctx), s.Victim.StartHAProxy(ctx))

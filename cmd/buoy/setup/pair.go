@@ -130,15 +130,15 @@ func (s *Setup) pairMember(ctx context.Context, m *machineFacts) error {
 }
 
 // awaitPair returns the daemon's status. If this machine has the key and one other member, it first gives the two a moment to
-// become a pair.
+// become a pair, and waits for a status from a leader that has heard from both.
 func (s *Setup) awaitPair(ctx context.Context) (view.Status, error) {
 	if c, err := config.Load(s.Config); err == nil && c.Pair {
 		var last view.Status
-		keepAndJudge := func(v view.Status) bool {
+		recordAndCheckStatus := func(v view.Status) bool {
 			last = v
 			return len(v.Members) != 2 || (v.Pair && isFromInformedLeader(v))
 		}
-		if s.awaitStatus(ctx, pairTimeout, "waiting for the other member", keepAndJudge) == nil {
+		if s.awaitStatus(ctx, pairTimeout, "waiting for the other member", recordAndCheckStatus) == nil {
 			return last, nil // A later status might come from the moment in which the vote passes.
 		}
 	}
@@ -146,7 +146,7 @@ func (s *Setup) awaitPair(ctx context.Context) (view.Status, error) {
 }
 
 // isFromInformedLeader reports whether v comes from a leader that has heard from the members. Only such a status says whether
-// they use the bridge. A new leader verifies an address only after it has asked them.
+// the members use the bridge. A verified address is the sign, because a new leader probes the members before it asks the cloud.
 func isFromInformedLeader(v view.Status) bool {
 	return slices.ContainsFunc(v.Addresses, func(a view.Address) bool { return a.VerifiedAt != nil })
 }
