@@ -81,8 +81,7 @@ func New(o Options, k clouds.Cloud) (*Cloud, error) {
 		return nil, err
 	}
 	reads := rate.NewLimiter(rate.Limit(k.ReadsPerSecond), 10*k.ReadsPerSecond)
-	t := newTransport(o, token, reads)
-	t.rights = k.Rights
+	t := newTransport(o, k, token, reads)
 	c := &Cloud{
 		Kind: k, Log: o.Logger, API: api, Client: &http.Client{Transport: t, CheckRedirect: refuseRedirect}, Transport: t,
 		Token: token, Metadata: newMetadata(meta, o.Dial), Reads: reads,
@@ -91,7 +90,8 @@ func New(o Options, k clouds.Cloud) (*Cloud, error) {
 	return c, nil
 }
 
-// refuseRedirect makes a client return a redirect as the answer, because following 307 or 308 would send a POST again.
+// refuseRedirect makes a client return a redirect as the answer. Following it would send the token to whichever host it
+// names, and 307 and 308 would send a POST again.
 func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // parseURL parses the URL that is configured for key. The path of the result ends in a slash, as godo requires. The error

@@ -2,7 +2,6 @@
 //
 // [Cloud] holds the configuration and the client. [Transport] sends a read within a rate limit and a
 // timeout, and a write only while the caller has the right to write (permit.go). It races the addresses of the API
-// (dial.go). [TokenFile] reads the
-// API token again when its file changes, and [Metadata] queries the cloud about this machine. The package
-// knows the API of no particular cloud.
+// (dial.go). [TokenFile] supplies oauth2 with the API token, and reads it again when its file changes. [Metadata]
+// queries the cloud about this machine. The package knows the API of no particular cloud.
 package cloudhttp

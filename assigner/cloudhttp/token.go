@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/oauth2"
 
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/internal/oneline"
@@ -32,8 +33,8 @@ func LoadToken(path string) (string, error) {
 	return token, nil
 }
 
-// TokenFile is a token that is read again when its file changes. If the new content cannot be used, the last
-// good token remains in use.
+// TokenFile is an [oauth2.TokenSource] that reads its file again when the file changes. If the new content cannot be used,
+// the last good token remains in use.
 type TokenFile struct {
 	path string // empty if the token has no file, and so never changes
 	log  hclog.Logger
@@ -46,6 +47,8 @@ type TokenFile struct {
 
 	reported atomic.Uint64 // how many tokens had been replaced at the last call of PollRenewal
 }
+
+var _ oauth2.TokenSource = (*TokenFile)(nil)
 
 // openToken returns the token of o; an empty token if the cloud k has none. Each error wraps a [*textfile.Error].
 func openToken(o Options, k clouds.Cloud) (*TokenFile, error) {
@@ -61,6 +64,12 @@ func openToken(o Options, k clouds.Cloud) (*TokenFile, error) {
 		return nil, err
 	}
 	return &TokenFile{path: o.TokenFile, log: o.Logger, token: token, info: info, generation: 1}, nil
+}
+
+// Token returns the current token, and never fails. The token has no expiry time, so [oauth2.NewClient] would cache it
+// forever and miss its replacement. Use an [oauth2.Transport] instead.
+func (t *TokenFile) Token() (*oauth2.Token, error) {
+	return &oauth2.Token{AccessToken: t.refreshToken()}, nil
 }
 
 // refreshToken reads the file again if it has changed or was unusable, and returns the token to use.

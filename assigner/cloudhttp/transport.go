@@ -13,9 +13,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/oauth2"
 	"golang.org/x/time/rate"
 
 	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/assigner/clouds"
 )
 
 const (
@@ -37,6 +39,7 @@ const newTokenHeader = "Buoy-New-Token"
 // a token signs its requests itself. Reads keep to the rate limit; a request that changes something needs a permit.
 type Transport struct {
 	*http.Transport
+	sender  http.RoundTripper // the embedded Transport, behind oauth2 if the cloud has tokens
 	options Options
 	token   *TokenFile
 	rights  string // the rights that the token needs, for error messages
@@ -49,12 +52,12 @@ type Transport struct {
 }
 
 // newTransport returns a transport that uses the proxies of the environment.
-func newTransport(o Options, token *TokenFile, reads *rate.Limiter) *Transport {
+func newTransport(o Options, k clouds.Cloud, token *TokenFile, reads *rate.Limiter) *Transport {
 	// A permit belongs to a connection, and HTTP/2 would send several requests on one.
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
 	t := &Transport{
-		options: o, token: token, dialer: newDialer(o.Dial, o.Lookup),
+		options: o, token: token, rights: k.Rights, dialer: newDialer(o.Dial, o.Lookup),
 		reads: reads, urgentReads: rate.NewLimiter(reads.Limit()/4, 2*reads.Burst()),
 	}
 	t.Transport = &http.Transport{
@@ -65,6 +68,10 @@ func newTransport(o Options, token *TokenFile, reads *rate.Limiter) *Transport {
 		MaxIdleConnsPerHost:    2,
 		IdleConnTimeout:        idleTimeout,
 		MaxResponseHeaderBytes: 64 << 10,
+	}
+	t.sender = t.Transport
+	if k.HasToken() {
+		t.sender = &oauth2.Transport{Source: token, Base: t.Transport}
 	}
 	return t
 }
@@ -180,15 +187,12 @@ func (t *Transport) sendRequest(req *http.Request, done func()) (*http.Response,
 		},
 	})
 	req = req.Clone(ctx)
-	if token := t.token.refreshToken(); token != "" {
-		req.Header.Set("Authorization", "Bearer "+token)
-	}
 	if p == nil {
 		// With this key, net/http repeats a POST like a GET if a kept connection turns out to be closed. The key is not sent.
 		req.Header["Idempotency-Key"] = nil
 	}
 	req.Header.Set("User-Agent", fmt.Sprintf("buoy/%s (node=%s; epoch=%d)", t.options.Version, t.options.Node, assigner.Epoch(ctx)))
-	resp, err := t.Transport.RoundTrip(req)
+	resp, err := t.sender.RoundTrip(req)
 	if p != nil {
 		p.expire(err == nil)
 	}

@@ -1,4 +1,5 @@
-// Package digitalocean moves DigitalOcean reserved IPs (floating IPs) through godo.
+// Package digitalocean moves DigitalOcean reserved IPs (floating IPs) through godo. It authenticates through oauth2, with
+// [cloudhttp.TokenFile] as the token source.
 //
 // It uses /v2/reserved_ips and /v2/reserved_ipv6, as DigitalOcean's own tools do; /v2/floating_ips is deprecated.
 // Package assigner describes the procedure. classes_test.go lists the faults of the API with their classes.
