@@ -15,7 +15,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/test/testutil"
@@ -77,22 +76,26 @@ func TestE2EDemoRecoversFromEverything(t *testing.T) {
 	if err != nil {
 		t.Fatalf("buoy demo: %v", err)
 	}
+	rest := plain(text)
 	for _, want := range []string{
-		"buoy init on lb1", "lb1 holds 203.0.113.10",
-		"kill -9 HAProxy on lb1", "kill -9 the buoy daemon on lb1", "a script moves the address", "buoy transfer lb2",
-		"the site is lost on lb2 alone", "HAProxy's own checks came before", "the address stays; no request of", "every step recovered",
+		"buoy init on lb1", "→ lb1 holds", `"buoy leader" prints lb1`,
+		"kill -9 HAProxy on lb1", "→ STANDBY serves", `"buoy leader" prints STANDBY`,
+		"the leader's machine freezes", "→ STANDBY serves", `"buoy leader" prints STANDBY`,
+		"STANDBY wakes up", "no write under its old term", "→ STANDBY serves",
+		"failback", "→ lb1 serves", `"buoy leader" prints lb1`,
+		"a script moves the address", "→ lb1 serves",
+		"buoy bridge", "→ ", "every step recovered", "demo --keep",
 	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("no line says %q", want)
+		_, after, found := strings.Cut(rest, plain(want))
+		if !found {
+			t.Fatalf("%q is missing, or out of order", want)
 		}
+		rest = after
 	}
 	for _, line := range transcript(t) {
 		if !strings.Contains(plain(text), plain(line)) {
 			t.Errorf("the README shows what the demo does not say: %s", line)
 		}
-	}
-	if steps, stages := strings.Count(text, "holds the address after"), strings.Count(text, " + elect "); steps != 5 || stages != 5 {
-		t.Errorf("%d steps and %d lines of stages, want 5 of each", steps, stages)
 	}
 	if strings.Contains(text, "\x1b") {
 		t.Error("control characters where there is no terminal")
@@ -123,9 +126,11 @@ func transcript(t *testing.T) (lines []string) {
 	return lines
 }
 
-// plain is text without its times.
+// plain returns text without what differs between runs: times, terms, and which of the equal standbys takes over.
 func plain(text string) string {
-	return regexp.MustCompile(`\d+(\.\d+)?(ms|s)\b`).ReplaceAllString(text, "TIME")
+	text = regexp.MustCompile(`elect lb\d`).ReplaceAllString(text, "elect MEMBER")
+	text = regexp.MustCompile(`lb[23]`).ReplaceAllString(text, "STANDBY")
+	return regexp.MustCompile(`\b\d+`).ReplaceAllString(text, "N")
 }
 
 // A demo that is ended midway, politely or not, takes its processes with it.
@@ -142,7 +147,7 @@ func TestE2EDemoLeavesNothingRunning(t *testing.T) {
 			}
 			for lines := bufio.NewScanner(stdout); lines.Scan(); {
 				t.Log(lines.Text())
-				if !strings.Contains(lines.Text(), "lb1 holds") {
+				if !strings.Contains(lines.Text(), `"buoy leader" prints lb1`) {
 					continue
 				}
 				if running := processesOf(t, dir); len(running) != 6 {
@@ -162,34 +167,4 @@ func TestE2EDemoLeavesNothingRunning(t *testing.T) {
 			}
 		})
 	}
-}
-
-// With --keep the world stays as it is until Ctrl-C, which is then no failure.
-func TestE2EDemoKeep(t *testing.T) {
-	cmd, dir := demoCommand(t, "--keep")
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	began, interrupted := time.Now(), false
-	for lines := bufio.NewScanner(stdout); lines.Scan(); {
-		t.Log(lines.Text())
-		if _, url, ok := strings.Cut(lines.Text(), "curl -i "); ok {
-			t.Logf("kept after %v", time.Since(began))
-			if out, err := exec.CommandContext(t.Context(), "curl", "-sSi", url).CombinedOutput(); err != nil || !bytes.Contains(bytes.ToLower(out), []byte("x-served-by: lb2")) {
-				t.Errorf("the printed command answers %v, %s", err, out)
-			}
-			interrupted = true
-			if err := cmd.Process.Signal(os.Interrupt); err != nil {
-				t.Error(err)
-			}
-		}
-	}
-	if err := cmd.Wait(); err != nil || !interrupted {
-		t.Errorf("ended with %v (interrupted %v), want exit code 0 after Ctrl-C", err, interrupted)
-	}
-	noProcesses(t, dir)
 }

@@ -16,8 +16,8 @@ func newDemoCommand() *cobra.Command {
 		Short: "Watch three load balancers keep a floating IP, with a fake cloud on this machine",
 		Long: `Start three buoy daemons, each with a real HAProxy, and a fake DigitalOcean cloud. All use
 loopback addresses: this needs neither root nor an account, and nothing leaves this machine.
-Then break one thing after another while a client sends requests, and show how long the
-service was down. Without root, the step with the bridge is skipped.
+Then kill HAProxy, freeze the leader and move the address behind buoy's back, and show who
+leads and what a client gets. Without root, the step with the bridge is skipped.
 
 Exit status 0: every step recovered. Everything is stopped and removed at the end, or with
 Ctrl-C.`,
@@ -28,6 +28,6 @@ Ctrl-C.`,
 			return demo.Run(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr(), keep)
 		},
 	}
-	cmd.Flags().BoolVar(&keep, "keep", false, "keep it running afterwards, until Ctrl-C")
+	cmd.Flags().BoolVar(&keep, "keep", false, "keep the cluster running until Ctrl-C, and suggest commands to try")
 	return cmd
 }

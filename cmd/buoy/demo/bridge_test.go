@@ -16,7 +16,7 @@ func TestSkippedBridgeIsExplained(t *testing.T) {
 		binary, want string
 	}{
 		{refused, false, "/src/bin/buoy", "the bridge needs root. To see it, run: sudo /src/bin/buoy demo"},
-		{refused, false, "/my src/buoy", `sudo "/my src/buoy" demo`},
+		{refused, false, "/my src/buoy", `sudo '/my src/buoy' demo`},
 		{refused, true, "/src/bin/buoy", "which root lacks here"},
 		{"the bridge needs Linux 5.9 or newer", false, "/src/bin/buoy", "not on this machine: the bridge needs Linux 5.9"},
 	} {

@@ -24,7 +24,7 @@ var Address = netip.MustParseAddr("203.0.113.10")
 // region is where all droplets and the address are.
 const region = "nyc3"
 
-// VerifyInterval is how often a daemon of the sandbox verifies that it still holds the address: the shortest interval
+// VerifyInterval is how often a daemon in a test verifies that it still holds the address: the shortest interval
 // that the configuration allows.
 const VerifyInterval = 5 * time.Second
 
@@ -38,6 +38,8 @@ type Options struct {
 	AssignLatency time.Duration
 	// Log holds the daemons' log settings, such as "level: debug". If it is empty, the defaults apply.
 	Log string
+	// IsDemo names the cluster view.DemoCluster, and leaves verify_interval at its default.
+	IsDemo bool
 }
 
 // Cluster is the sandbox: one account in the fake cloud, the proxy that stands in for the floating IP, and the nodes. The

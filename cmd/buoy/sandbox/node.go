@@ -122,7 +122,7 @@ func (n *Node) RevokeToken() { n.cluster.Cloud.RevokeToken(n.Name) }
 // RestoreToken makes the cloud accept the node's token.
 func (n *Node) RestoreToken() { n.cluster.Cloud.AddToken(n.Name, n.token(), dotest.AssignScopes()...) }
 
-var configTemplate = template.Must(template.New("buoy.yaml").Parse(`cluster: sandbox
+var configTemplate = template.Must(template.New("buoy.yaml").Parse(`cluster: {{.ClusterName}}
 node:
   id: {{.Name}}
   listen: {{.Address}}
@@ -145,7 +145,9 @@ provider:
     token_file: {{.Dir}}/do-token
     api_url: {{.API}}
     metadata_url: {{.MetadataURL}}
-    verify_interval: {{.Verify}}
+{{- with .Verify}}
+    verify_interval: {{.}}
+{{- end}}
 
 checks:
   - name: haproxy
@@ -162,15 +164,19 @@ log: { {{- .Log -}} }
 // WriteConfig writes the node's configuration, which the daemon's next start or reload reads.
 func (n *Node) WriteConfig(s Settings) error {
 	n.Settings = s
+	clusterName, verify := "sandbox", VerifyInterval.String()
+	if n.cluster.opts.IsDemo {
+		clusterName, verify = view.DemoCluster, ""
+	}
 	var text bytes.Buffer
 	err := configTemplate.Execute(&text, struct {
 		*Node
-		IP, API, HAProxySocket, Monitor, Log, Verify string
-		Expect                                       int
+		ClusterName, IP, API, HAProxySocket, Monitor, Log, Verify string
+		Expect                                                    int
 	}{
-		Node: n, IP: Address.String(), API: n.cluster.api.URL,
+		Node: n, ClusterName: clusterName, IP: Address.String(), API: n.cluster.api.URL,
 		HAProxySocket: n.haproxySocket(), Monitor: "http://" + n.frontendAddress + "/buoy-health",
-		Log: n.cluster.opts.Log, Verify: VerifyInterval.String(),
+		Log: n.cluster.opts.Log, Verify: verify,
 		Expect: 1 + len(s.Peers),
 	})
 	if err != nil {
@@ -217,6 +223,19 @@ func (n *Node) StartDaemon(ctx context.Context) (err error) {
 func (n *Node) KillDaemon() {
 	n.KilledAt = append(n.KilledAt, time.Now())
 	n.Daemon.Kill()
+}
+
+// Freeze suspends the daemon and HAProxy until Thaw, as if their machine had frozen. The daemon is first, so that it cannot
+// report a hang.
+func (n *Node) Freeze() {
+	n.Daemon.Signal(syscall.SIGSTOP)
+	n.HAProxy.Signal(syscall.SIGSTOP)
+}
+
+// Thaw resumes the processes that Freeze has suspended.
+func (n *Node) Thaw() {
+	n.HAProxy.Signal(syscall.SIGCONT)
+	n.Daemon.Signal(syscall.SIGCONT)
 }
 
 // Status returns the daemon's answer on its socket: the leader's view if there is a leader.
