@@ -45,7 +45,7 @@ func typeAll(t *testing.T, binary, page string) ([]step, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), pageBound)
 	defer cancel()
 	all := steps(page)
-	s := newSite(ctx, t, binary, !slices.ContainsFunc(all, func(p step) bool { return p.command == "buoy init" }))
+	s := newSite(ctx, t, binary, !slices.ContainsFunc(all, func(p step) bool { return strings.HasSuffix(p.command, "buoy init") }))
 	defer s.Close()
 	for i := range all {
 		if err := all[i].play(ctx, s); err != nil {

@@ -90,16 +90,3 @@ func countWords(text string) int {
 	text = strings.ReplaceAll(unread.ReplaceAllString(text, ""), "<br>", " ")
 	return len(word.FindAllString(text, -1))
 }
-
-// TestReadmeHasTheMeasuredTimes: the times until the cloud is asked are the medians of the benchmark's table.
-func TestReadmeHasTheMeasuredTimes(t *testing.T) {
-	_, measured, _ := strings.Cut(read(t, "benchmarks.md"), "<!-- begin asked -->")
-	rows := findTables(measured)[0]
-	_, quoted, _ := strings.Cut(read(t, "../README.md"), "**How soon the cloud is asked**")
-	for _, quote := range findTables(quoted)[0][1:] {
-		i := slices.IndexFunc(rows, func(row []string) bool { return strings.HasPrefix(row[0], quote[0]) })
-		if i < 0 || quote[1] != rows[i][3] || quote[2] != rows[i+1][3] {
-			t.Errorf("the README has %q, which is not in benchmarks.md", quote)
-		}
-	}
-}

@@ -223,11 +223,8 @@ func TestConfigurationsAreValid(t *testing.T) {
 					text += line + "\n"
 				}
 			}
-			c, err := config.Parse(path, []byte(text))
-			if err != nil {
+			if _, err := config.Parse(path, []byte(text)); err != nil {
 				t.Errorf("%v\n%s", err, text)
-			} else if path == "../README.md" && len(c.Warnings) > 0 {
-				t.Errorf("%q\n%s", c.Warnings, text)
 			}
 		}
 	}

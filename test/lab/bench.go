@@ -35,7 +35,7 @@ type Bench struct {
 	Quiet, Load time.Duration
 }
 
-// mainFaults are the faults of the README.
+// mainFaults are the faults that get the most samples.
 var mainFaults = []string{"haproxy-killed", "haproxy-hung", "silent"}
 
 // minorTrials returns how often a fault is tried that is not among the main faults.

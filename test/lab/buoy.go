@@ -39,7 +39,7 @@ func (o Options) repair() time.Duration {
 	return min(hinted, look) + room
 }
 
-// Buoy is the program of this repository, configured as the README does it.
+// Buoy is the program of this repository, configured as docs/by-hand.md says.
 type Buoy struct {
 	// Quick gives its check `fall: 1`, so that one timeout is a hang.
 	Quick bool

@@ -25,7 +25,7 @@ func benchCommand(f *flags) *cobra.Command {
 			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Bench(ctx, b) })
 		},
 	}
-	c.Flags().IntVar(&b.Trials, "trials", 30, "samples of each system for the README's three faults; other faults get a sixth")
+	c.Flags().IntVar(&b.Trials, "trials", 30, "samples of each system for the three main faults; other faults get a sixth")
 	c.Flags().IntVar(&b.Transfers, "transfers", 20, "planned transfers, back and forth")
 	c.Flags().StringVar(&b.Docs, "docs", "docs", "folder of benchmarks.md and benchmarks.svg")
 	c.Flags().StringVar(&b.Results, "results", "", "file for all figures (default: results.json in --docs)")
