@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -172,4 +173,30 @@ func (m memberChange) carryOut(w *world, victim *testNode, k *pendingKill) error
 		return errors.New("killed")
 	}
 	return <-done
+}
+
+// TestLeaveSucceedsIfTheLeaderDiesAfterTheRemoval: the leader dies after each of its writes while lb3 leaves, and starts again.
+func TestLeaveSucceedsIfTheLeaderDiesAfterTheRemoval(t *testing.T) {
+	for n, died := 1, true; died; n++ {
+		died = false
+		three(t, func(t *testing.T, w *world) {
+			lb1, lb3 := w.nodes["lb1"], w.nodes["lb3"]
+			k, done := lb1.killAfter(n), make(chan error, 1)
+			go func() { done <- lb3.Members.Leave(t.Context(), ignoreProgress) }()
+			select {
+			case <-k.killed:
+			case <-time.After(time.Second):
+			}
+			died = k.hasHit()
+			if died {
+				w.losesAnswer.Store(true)
+				w.restart(lb1, k)
+			}
+			err := <-done
+			time.Sleep(15 * time.Second)
+			if isMember := slices.Contains(w.leader().members(), "lb3"); err != nil && !isMember {
+				t.Errorf("after write %d, lb3 was removed, and leave says: %v", n, err)
+			}
+		})
+	}
 }
