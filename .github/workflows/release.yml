@@ -17,7 +17,7 @@ jobs:
       fail-fast: false
       matrix:
         # All parts but aws, which needs micromamba.
-        part: [reproducible, systemd, migration, recipes, histories, lab, outside, mutants]
+        part: [apidiff, reproducible, systemd, migration, recipes, histories, lab, outside, mutants]
     steps:
       - uses: actions/checkout@v6
         with:
