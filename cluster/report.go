@@ -99,7 +99,6 @@ func (n *Node) Contact() fsm.Contact {
 		LastIndex: n.replica.Raft.LastIndex(), AppliedIndex: n.replica.Raft.AppliedIndex(),
 		Voter:  n.replica.IsVoter(n.cfg.Member.ID),
 		Member: member, Report: report, Hint: n.hint.Load(), Bridge: n.bridge.Load(), Founders: n.Members.Founders(),
-		BalancerBegins: true,
 	}
 	view.AddFindings(&c, n.cfg.Warnings())
 	c.LeaderID, c.LeaderAddress = n.replica.Leader()

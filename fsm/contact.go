@@ -35,7 +35,7 @@ type Contact struct {
 	// Founders are the addresses of all nodes that are to form a cluster, including this node. The list is empty if this
 	// node waits for no other node.
 	Founders []string `json:"founders,omitempty"`
-	// BalancerBegins is always set. Without it, the release 53f69bba would expect a witness to create the cluster.
+	// BalancerBegins is set by earlier releases, and changes nothing.
 	BalancerBegins bool `json:"balancer_begins,omitempty"`
 	// Findings are about this node's machine, for the status of all members.
 	Findings []Finding `json:"findings,omitempty"`

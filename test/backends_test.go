@@ -224,7 +224,7 @@ func TestE2EOutdatedReleaseIsNamed(t *testing.T) {
 	s := newSites(t, []int{110, 105, 100}, "")
 	s.w.Node("lb1").Binary = older // It leads, so lb2 must find that out by itself.
 	s.step("form a cluster", 2*bound, form, "lb1")
-	s.shows(view.HealthWarning, "lb1 runs buoy "+outdated[:7]+", which is too old", "upgrade all members to "+releases.Newest+" first")
+	s.shows(view.HealthWarning, "lb1 runs buoy "+outdated[:7]+", which is too old", "one release at a time")
 }
 
 // manyBackends returns 2,000 backends with ten servers each.

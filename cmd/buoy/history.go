@@ -96,19 +96,17 @@ func (c *historyCommand) run(cmd *cobra.Command, client *api.Local) error {
 	return nil
 }
 
-// fetchTimeline returns what the flags ask for. Plain JSON has neither causes nor faults, and nor has a daemon of the previous
-// release.
+// fetchTimeline returns what the flags ask for. Plain JSON has neither causes nor faults.
 func (c *historyCommand) fetchTimeline(ctx context.Context, client *api.Local) (view.Timeline, error) {
 	if c.withFaults {
 		return client.Timeline(ctx)
 	}
-	if !c.asJSON {
-		if past, err := client.Timeline(ctx); err == nil {
-			return view.Timeline{Moves: past.Moves}, nil
-		}
+	if c.asJSON {
+		moves, err := client.History(ctx)
+		return view.Timeline{Moves: moves}, err
 	}
-	moves, err := client.History(ctx)
-	return view.Timeline{Moves: moves}, err
+	past, err := client.Timeline(ctx)
+	return view.Timeline{Moves: past.Moves}, err
 }
 
 // selectEvents returns the moves and faults that the flags select, the oldest first.

@@ -41,11 +41,8 @@ func (a *Address) noteMove(t fsm.Transition, now time.Time) {
 	if t.Code.IsReachabilityFault() && !t.FromHasLeft {
 		a.CutOffAt = withEntry(a.CutOffAt, t.From, now.Add(-t.Age(now)))
 	}
-	if t.Code == fsm.ReasonAddressSilent {
-		if !t.FromHasLeft {
-			a.SilentAt = withEntry(a.SilentAt, t.From, now.Add(-t.Age(now)))
-		}
-		t.Failure.Symptom = fsm.SymptomSilence // The previous release does not say so.
+	if t.Code == fsm.ReasonAddressSilent && !t.FromHasLeft {
+		a.SilentAt = withEntry(a.SilentAt, t.From, now.Add(-t.Age(now)))
 	}
 	if t.Failure != (fsm.Failure{}) {
 		a.Trials = withEntry(a.Trials, t.Failure.Symptom, t)

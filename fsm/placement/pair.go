@@ -120,7 +120,7 @@ func (v View) Verifier(id string) string {
 	leader, _ := v.findMember(id)
 	partner := v.PartnerOf(id)
 	lacksOnlyCloud := leader.Report != nil && leader.Report.ClaimFault != "" && leader.Report.CanHold && !leader.Report.State.IsEnding()
-	if !lacksOnlyCloud || !partner.Reachable || !partner.canWrite() || partner.runsPreviousRelease() {
+	if !lacksOnlyCloud || !partner.Reachable || !partner.canWrite() {
 		return ""
 	}
 	return partner.Member.ID

@@ -18,7 +18,7 @@ func (p *placer) isStarved(c Candidate) bool {
 	s, isLogged := c.reportedService(), slices.Contains(p.Demand.Starved, c.Member.ID)
 	isStarting := c.Report == nil || c.Report.Health == fsm.HealthUnknown
 	switch {
-	case c.runsPreviousRelease(), s == nil && !isStarting:
+	case s == nil && !isStarting:
 		return false
 	case s == nil, !c.Reachable, s.Dead, s.Overdue:
 		return isLogged

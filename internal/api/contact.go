@@ -11,7 +11,7 @@ import (
 )
 
 // A leader probes each member every second, and the probes from outside are most of a large report. So the leader says which report it
-// has, and a member whose report is still the same leaves that part out. The previous release ignores the question.
+// has, and a member whose report is still the same leaves that part out.
 
 // maxKnownOutsides is more than a cluster has members.
 const maxKnownOutsides = 32

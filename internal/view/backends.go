@@ -122,7 +122,7 @@ func (s Status) addAlternative(fact string, advice remedy.Advice, ip Address, ho
 		return fact, remedy.Advice{}
 	case code == fsm.ReasonLacks, code == fsm.ReasonMayNotBeReached:
 		return fact + ", but " + strings.ReplaceAll(v.Reason.String(), ";", ", and"), advice
-	case code == fsm.ReasonExcused, code == fsm.ReasonPreviousRelease:
+	case code == fsm.ReasonExcused:
 		return fact + ", but " + v.Reason.String(), advice.Append(", or %s", moveNow)
 	case aboutToMove:
 		return fact, remedy.Advice{}

@@ -96,9 +96,6 @@ func (f Finding) WithAdvice(a remedy.Advice) Finding {
 
 // Advice returns the remedy of f with its commands.
 func (f Finding) Advice() remedy.Advice {
-	if f.Commands == nil && f.Command != "" { // A leader of the previous release sends only the first command.
-		return remedy.Advice{Text: f.Remedy, Commands: []string{f.Command}}
-	}
 	return remedy.Advice{Text: f.Remedy, Commands: f.Commands}
 }
 

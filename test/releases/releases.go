@@ -12,11 +12,11 @@ import (
 )
 
 // Newest is the release that users run, and the only one that may share a cluster with this build.
-const Newest = "53f69bba"
+const Newest = "a58a723a"
 
 // All has the commit of each release, the oldest first. Tests fail until a new entry has its data directory in
-// cluster/datadir/testdata, and until internal/view/release.go knows it.
-var All = []string{"8c10a5d", "384fc80", "9ea1f52", "18e01466", Newest}
+// cluster/datadir/testdata.
+var All = []string{"8c10a5d", "384fc80", "9ea1f52", "18e01466", "53f69bba", Newest}
 
 // ErrNoHistory is returned where git does not have a release, as in a shallow clone.
 var ErrNoHistory = errors.New("the release is not in this repository's history")

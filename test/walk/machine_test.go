@@ -151,7 +151,7 @@ func (m *machine) describeForDaemon() host.Machine {
 	config := host.Machine{
 		Member: m.member, Spread: m.spread, Local: m.provider == layer2,
 		Disk: m.disk, Transport: m.transport, Dial: p.dial, Linked: p.isLinked, Connect: p.connectPrivately,
-		Outside: m.outsideOptions(), Network: publicNetwork{m}, Compare: m.compareWithHolder, Boottime: func() time.Duration { return time.Since(bootedAt) },
+		Outside: m.outsideOptions(), Compare: m.compareWithHolder, Boottime: func() time.Duration { return time.Since(bootedAt) },
 		Notify: func(e fsm.Event) { m.locked(func() { m.events = append(m.events, e) }) },
 		Log:    hclog.NewNullLogger(),
 	}

@@ -77,8 +77,7 @@ func compareReleases(t *testing.T, h history, n uint64) {
 	}
 	previousMoves, previousServes := play([]string{"lb1", "lb2", "lb3"})
 	ownMoves, _ := play(nil)
-	// The previous release does not record a hang as the reason for a move, so each release may have one trial of its own.
-	if len(moves) > max(len(previousMoves), len(ownMoves))+1 || (previousServes && !served) {
+	if len(moves) > max(len(previousMoves), len(ownMoves)) || (previousServes && !served) {
 		t.Errorf("with %v of the previous release: %v, served=%v; the previous release alone: %v, served=%v; this one: %v",
 			mix, moves, served, previousMoves, previousServes, ownMoves)
 	}
@@ -87,10 +86,7 @@ func compareReleases(t *testing.T, h history, n uint64) {
 func runWithPrevious(t *testing.T) {
 	overlay, err := variant.OverlayPrevious(t.Context(), "../..", t.TempDir(), variant.Embedding{
 		Below: "test/walk/previous", Theirs: []string{"cluster", "fsm", "internal/view"}, Ours: "test/walk/daemon",
-		Add: map[string]string{
-			"test/walk/register_test.go":                  registerPrevious,
-			"test/walk/previous/cluster/outside/linux.go": "package outside\n", // It needs that release's internal/network.
-		},
+		Add: map[string]string{"test/walk/register_test.go": registerPrevious},
 	})
 	if err != nil {
 		t.Fatal(err)

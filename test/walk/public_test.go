@@ -94,7 +94,7 @@ func (m *machine) floatingBehind(local netip.Addr) (netip.Addr, bool) {
 }
 
 func (m *machine) outsideOptions() outside.Options {
-	o := outside.Options{Settings: outside.Settings{Enabled: m.watches}}
+	o := outside.Options{Network: publicNetwork{m}, Settings: outside.Settings{Enabled: m.watches}}
 	if !m.isBalancer() {
 		return o
 	}
@@ -245,12 +245,11 @@ func (n publicNetwork) Connect(ctx context.Context, from netip.Addr, _ netip.Add
 // oldConnectionTime is how long data flows on an old connection after the last new client.
 const oldConnectionTime = 45 * time.Second
 
-// Sample returns what Clients does. Data flows on the old connection for a while, as long as packets reach the machine.
+// Sample returns the connections of listConnections. Data flows on the old connection for a while, as long as packets reach the machine.
 func (n publicNetwork) Sample(q outside.Query) (outside.Sample, error) {
 	s := outside.Sample{IsComplete: true}
 	for i, at := range q.At {
-		connections, _ := n.Clients(at.Addr(), nil, 0, nil)
-		for id := range connections {
+		for id := range n.listConnections(at.Addr()) {
 			c := outside.Client{ID: id*uint64(len(q.At)) + uint64(i), At: at, Idle: network.NeverActive}
 			if id == 0 && n.is(n.hasBusyOldConnection) {
 				c.Idle = 0
@@ -266,9 +265,8 @@ func (m *machine) hasBusyOldConnection() bool {
 	return m.clientGap == 0 && time.Since(m.clientArrivedAt) < oldConnectionTime && m.canSend() && !m.cursed && !m.nullRouted
 }
 
-// Clients returns an old connection that lives on and, if clients reach the machine, the connection of the newest client. The
-// previous release calls it.
-func (n publicNetwork) Clients(local netip.Addr, _ []uint16, _ int, _ func(netip.Addr) bool) (map[uint64]bool, error) {
+// listConnections returns an old connection that lives on and, if clients reach the machine, the connection of the newest client.
+func (n publicNetwork) listConnections(local netip.Addr) map[uint64]bool {
 	connections := map[uint64]bool{0: true}
 	n.locked(func() {
 		if ip, _ := n.floatingBehind(local); n.holderOf(ip) != n.machine || !n.isReachedByClients() {
@@ -282,5 +280,5 @@ func (n publicNetwork) Clients(local netip.Addr, _ []uint16, _ int, _ func(netip
 			connections[n.arrivals] = true
 		}
 	})
-	return connections, nil
+	return connections
 }

@@ -116,7 +116,7 @@ func (s *faultStore) fetchOthers(ctx context.Context, members []view.Member) {
 			continue
 		}
 		all.Go(func() {
-			if theirs, err := s.fetch(ctx, "", m.Address); err == nil { // The previous release has no record.
+			if theirs, err := s.fetch(ctx, "", m.Address); err == nil {
 				answers[i] = theirs
 			}
 		})

@@ -142,7 +142,7 @@ func variants() []Play {
 		},
 		{Key: "all-cables", Title: "all cables return, the holder's 1.5 s last", networks: all, mayBeRed: true, fault: pullAllCables},
 		{Key: "older-standby", Title: "its own firewall, and the next balancer runs the last release", networks: onlyDO, setup: Setup{Older: 3}, fault: closeHolder, moves: 1, within: byNeighbours},
-		{Key: "older-holder", Title: "its own firewall, and the holder runs the last release", networks: onlyDO, setup: Setup{Older: 1}, fault: closeHolder, moves: 1, within: afterMove},
+		{Key: "older-holder", Title: "its own firewall, and the holder runs the last release", networks: onlyDO, setup: Setup{Older: 1}, fault: closeHolder, moves: 1, within: byNeighbours},
 		{Key: "older-witness", Title: "its own firewall, and the witness runs the last release", networks: onlyDO, setup: Setup{Older: 3, Witness: true}, fault: closeHolder, moves: 1, within: byNeighbours},
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/fsm/placement"
 	"github.com/buoy-lb/buoy/test/walk/host"
 )
 
@@ -43,7 +44,9 @@ func Start(m host.Machine) (host.Daemon, error) {
 	if m.Provider != nil {
 		cfg.Claimer = assigner.New(m.Provider, m.Log)
 	}
-	setComparer(&cfg.Compare, m)
+	cfg.Compare = func(ctx context.Context, ip, _ netip.Addr, _ []uint16) placement.Round {
+		return convert[placement.Round](m.Compare(ctx, ip))
+	}
 	node, err := cluster.Open(cfg)
 	if err != nil {
 		return nil, err
@@ -54,7 +57,7 @@ func Start(m host.Machine) (host.Daemon, error) {
 
 func convertOutside(m host.Machine) *outside.Options {
 	o := &outside.Options{
-		Network: m.Network, ReadPublicAddress: m.Outside.ReadPublicAddress,
+		Network: publicNetwork{m.Outside.Network}, ReadPublicAddress: m.Outside.ReadPublicAddress,
 		Carrying: outside.Carrying(m.Outside.Carrying), Settings: outside.Settings(m.Outside.Settings),
 	}
 	if m.Outside.Locate != nil {
@@ -63,9 +66,12 @@ func convertOutside(m host.Machine) *outside.Options {
 	return o
 }
 
-// setComparer sets a cluster.Comparer without naming the type of its result, which the releases have in different packages.
-func setComparer[F ~func(context.Context, netip.Addr, netip.Addr, []uint16) R, R any](f *F, m host.Machine) {
-	*f = func(ctx context.Context, ip, _ netip.Addr, _ []uint16) R { return convert[R](m.Compare(ctx, ip)) }
+// publicNetwork is the host's network as an outside.Network.
+type publicNetwork struct{ host.Network }
+
+func (n publicNetwork) Sample(q outside.Query) (outside.Sample, error) {
+	sample, err := n.Network.Sample(host.Query(q))
+	return convert[outside.Sample](sample), err
 }
 
 func (d daemon) Run() (left bool, err error) {

@@ -71,13 +71,7 @@ func (d daemon) Do(ctx context.Context, r host.Request) (string, error) {
 }
 
 func (d daemon) Holder(ctx context.Context, ip netip.Addr) (string, error) {
-	node, ok := any(d.node).(interface {
-		Holder(context.Context, netip.Addr) (string, error)
-	})
-	if !ok {
-		return "", errors.New("this release has no such route")
-	}
-	return node.Holder(ctx, ip)
+	return d.node.Holder(ctx, ip)
 }
 
 // peers is cluster.Peers: it asks the other members.

@@ -30,6 +30,8 @@ type (
 	Membership     = fsm.Membership
 	NotLeaderError = fsm.NotLeaderError
 	RefusedError   = fsm.RefusedError
+	Query          = outside.Query
+	Network        = outside.Network
 	Report         = fsm.Report
 	Request        = fsm.Request
 	RequestKind    = fsm.RequestKind
@@ -58,18 +60,11 @@ type Machine struct {
 	Connect func(ctx context.Context, address string) error
 
 	Outside outside.Options
-	Network Network
 	Compare func(ctx context.Context, ip netip.Addr) placement.Round
 
 	Boottime func() time.Duration
 	Notify   func(Event)
 	Log      hclog.Logger
-}
-
-// Network is the outside.Network of both releases.
-type Network interface {
-	outside.Network
-	Clients(localAddr netip.Addr, ports []uint16, process int, isClient func(netip.Addr) bool) (map[uint64]bool, error)
 }
 
 // Disk is what outlives a daemon.
