@@ -10,14 +10,15 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// The history counts a failover from the first sign of its fault. Every node notes these signs, because the leader often changes
-// before the move.
+// The history counts a failover from the first sign of its fault, and so do the waits for a holder in FAULT. Every node notes these
+// signs, because the leader often changes before the move.
 
 // suspicionLead is how long after a holder's suspicion the probes have confirmed it, at the latest.
 const suspicionLead = 10 * time.Second
 
 // faultSigns says since when one holder shows signs of a fault. A time is zero while there is no such sign.
 type faultSigns struct {
+	inFaultSince     time.Time
 	failsSince       time.Time // a check fails, or its clients get errors
 	unreachedSince   time.Time // its kernel lacks something, or a probe of it is silent
 	suspicion        int       // the count of its last suspicion
@@ -34,6 +35,7 @@ func (l *loop) noteSigns(d placement.Decision, now time.Time) {
 			continue
 		}
 		s, wasHolder := before[c.Member.ID]
+		s.inFaultSince = trackSince(s.inFaultSince, c.Report.Health == fsm.HealthFault, now)
 		s.failsSince = trackSince(s.failsSince, c.Report.Health == fsm.HealthFault || d.Verdicts[i].ClientsGetErrors(), estimateFaultStart(*c.Report, now))
 		if o := c.Report.Outside; o != nil && o.Suspicion.Count != s.suspicion {
 			s.suspicion = o.Suspicion.Count

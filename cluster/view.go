@@ -107,7 +107,9 @@ func (l *loop) decide(r reading) placement.Decision {
 		l.addCloudAnswers(&v.Addresses[i], r)
 	}
 	for i := range v.Members {
-		if c := &v.Members[i]; c.Member.ID != v.Self {
+		c := &v.Members[i]
+		c.InFaultSince = l.signs[c.Member.ID].inFaultSince
+		if c.Member.ID != v.Self {
 			holds := slices.ContainsFunc(v.Addresses, func(a placement.Address) bool { return a.Holder == c.Member.ID })
 			l.addProbeAnswer(c, holds, r.now)
 		}

@@ -53,7 +53,7 @@ func (p *placer) replaceHolder(a Address, holder Candidate, why fsm.Reason) Plac
 		return stay
 	}
 	best := p.chooseReplacement(a, holder, targets)
-	deadline := recoveryDeadline(a, holder, best)
+	deadline := recoveryDeadline(a, holder, targets)
 	if why.Code == fsm.ReasonFault && deadline.After(p.now) {
 		stay.Reason = fsm.Reason{Code: fsm.ReasonWaiting, Detail: why.String(), Flaps: len(a.Flaps)}
 		stay.Until, stay.Next = deadline, deadline
@@ -121,9 +121,10 @@ func (p *placer) findStartingMember(holder Candidate, targets []Candidate) (Cand
 	return Candidate{}, false
 }
 
-// recoveryDeadline returns the time until which a failed holder may recover before best gets the address.
-func recoveryDeadline(a Address, holder, best Candidate) time.Time {
-	if until := holder.since.Add(recoveryTimeout); best.Damped() && until.After(flapDeadline(a)) {
+// recoveryDeadline returns the time until which a failed holder may recover before one of the targets gets the address.
+func recoveryDeadline(a Address, holder Candidate, targets []Candidate) time.Time {
+	areAllDamped := !slices.ContainsFunc(targets, func(c Candidate) bool { return !c.Damped() })
+	if until := holder.since.Add(recoveryTimeout); areAllDamped && until.After(flapDeadline(a)) {
 		return until
 	}
 	return flapDeadline(a)

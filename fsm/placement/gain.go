@@ -20,7 +20,7 @@ const (
 func (p *placer) findGain(holder, c Candidate, compared serviceComparison, ignored fsm.Failure) gain {
 	here, there := holder.reportedService(), c.reportedService()
 	isLowered := holder.isLoweredAgainst(c) && !ignored.Lowered
-	missesAll := !compared.serving && slices.ContainsFunc(compared.lost, func(b fsm.Backend) bool { return !hasBackend(ignored, b.Name) })
+	missesAll := compared.servedSize == 0 && slices.ContainsFunc(compared.lost, func(b fsm.Backend) bool { return !hasBackend(ignored, b.Name) })
 	switch {
 	case compared.ignoringFailure(ignored).isStandbyBetter():
 		return gains
@@ -46,7 +46,7 @@ func wouldRelieve(holder, standby *fsm.Service, compared serviceComparison) bool
 	case len(compared.lacking) > 0 && !holder.MonitorFails:
 		return false
 	case len(compared.lost) > 0 && len(compared.restored) == 0:
-		askedToLeave := holder.MonitorFails && compared.serving && len(compared.lacking) == 0
+		askedToLeave := holder.MonitorFails && compared.servedSize > 0 && len(compared.lacking) == 0
 		if !askedToLeave {
 			return false
 		}

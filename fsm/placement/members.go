@@ -51,7 +51,7 @@ func (v *View) addSince(now time.Time) {
 		v.Memory.eligibility[c.Member.ID] = e
 		c.since = fsm.Earliest(e.since, c.LostAt) // The member may have been lost before this leader's term.
 		if !e.eligible {
-			c.since = fsm.Earliest(c.since, c.hungAt) // A grace period counts from the beginning of the hang.
+			c.since = fsm.Earliest(c.since, c.hungAt, c.InFaultSince) // A wait counts from the beginning of the fault.
 		}
 	}
 }

@@ -26,6 +26,8 @@ type Candidate struct {
 	Drained bool
 	// LostAt is when a majority found the member lost; zero if it is not lost.
 	LostAt time.Time
+	// InFaultSince is when a holder went into FAULT, which may be before this leader's term; zero if it is not in FAULT.
+	InFaultSince time.Time
 	// Faults holds when the member's faults have recently caused moves: State.Faults.
 	Faults []time.Time
 	// Excuse is the member's entry in State.Excuses.

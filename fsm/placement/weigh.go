@@ -69,7 +69,8 @@ type serviceComparison struct {
 	restored []fsm.Backend // the lost backends that the standby serves
 	lacking  []fsm.Backend // the holder serves these backends, and the standby does not
 	observed []fsm.Backend // failed requests have recently made HAProxy on the holder take out a server of these backends
-	serving  bool          // the holder serves a backend
+	// servedSize is the total size of the backends that the holder serves.
+	servedSize int
 	// isHolderDead says that the holder's HAProxy is dead, and revives that the standby's balancer is not.
 	isHolderDead, revives bool
 }
@@ -100,7 +101,9 @@ func (p *placer) computeComparison(here, there *fsm.Service) serviceComparison {
 	for _, b := range p.backendsInDemand(here) {
 		other, listed := there.FindBackend(b.Name)
 		served := b.State == fsm.BackendWorks || b.State == fsm.BackendUnknown || answersFromBackup(b)
-		result.serving = result.serving || (served && !b.Port)
+		if served && !b.Port {
+			result.servedSize += b.Size
+		}
 		if isMissedByClients(here, b) {
 			result.lost = append(result.lost, b)
 		}
@@ -121,20 +124,22 @@ func (p *placer) computeComparison(here, there *fsm.Service) serviceComparison {
 }
 
 // isStandbyBetter reports whether the standby would serve the clients better than the holder. It would if only the holder's
-// HAProxy is dead, or if it restores a backend and lacks less than half as much traffic as it restores. A restored backend
-// counts as no traffic if backup servers already answer for it on the holder.
+// HAProxy is dead, or if it restores a backend and lacks less than half as much traffic as it restores.
 func (c serviceComparison) isStandbyBetter() bool {
-	gained, lacking := 0, 0
-	for _, b := range c.restored {
-		if !answersFromBackup(b) {
-			gained += b.Size
-		}
-	}
-	for _, b := range c.lacking {
-		lacking += b.Size
-	}
-	outweighsLoss := lacking == 0 || 2*lacking < gained
+	outweighsLoss := len(c.lacking) == 0 || 2*totalSize(c.lacking) < c.restoredSize()
 	return c.revives || (len(c.restored) > 0 && outweighsLoss)
+}
+
+// restoredSize returns how much traffic the standby restores. A backend does not count if backup servers answer for it on the holder.
+func (c serviceComparison) restoredSize() int {
+	return totalSize(slices.DeleteFunc(slices.Clone(c.restored), answersFromBackup))
+}
+
+func totalSize(backends []fsm.Backend) (size int) {
+	for _, b := range backends {
+		size += b.Size
+	}
+	return size
 }
 
 // ignoringFailure returns c as if the standby did not restore the backends of f.

@@ -10,12 +10,19 @@ import (
 
 // This file has the steps of which histories are made. An expectation that is not met adds to the site's failures.
 
-func haproxyDies(f *faults)  { f.haproxyDead = true }
-func haproxyHangs(f *faults) { f.haproxyHangs = true }
+func haproxyDies(f *faults)   { f.haproxyDead = true }
+func haproxyHangs(f *faults)  { f.haproxyHangs = true }
+func firewallShuts(f *faults) { f.public = firewallShut }
 
 func (m *machine) losesAllServers() { m.setBackends(true, backends...) }
 
 func (s *site) nullRoute(on bool) { s.change(func() { s.nullRouted = on }) }
+
+func (s *site) nullRouteFor(d time.Duration) {
+	s.nullRoute(true)
+	s.run(d)
+	s.nullRoute(false)
+}
 
 // operate sends an operator's request about the member m, which may be nil. The request must succeed.
 func (s *site) operate(kind fsm.RequestKind, m *machine) {
@@ -72,6 +79,30 @@ func (s *site) wantMoveAt(w view.Wait) {
 	}
 	s.wantMoves(0, time.Until(*w.Until)-1500*time.Millisecond)
 	s.wantMoves(1, 3*time.Second)
+}
+
+// wantSameEnd expects that no leader of the next second postpones the end of w.
+func (s *site) wantSameEnd(w view.Wait) {
+	for range 100 {
+		s.run(10 * time.Millisecond)
+		for _, a := range s.status().Addresses {
+			if w.Until != nil && a.Wait != nil && a.Wait.Until != nil && a.Wait.Until.Sub(*w.Until) > time.Second {
+				s.fail("the wait was to end at %v: %s", w.Until, s.describe())
+				return
+			}
+		}
+	}
+}
+
+// drill causes a fault on n holders in turn, a minute apart. It expects each failover in time, and then repairs the former holder.
+func (s *site) drill(n int, fault func(*faults), within time.Duration) {
+	for range n {
+		holder, began := s.holder(), time.Now()
+		holder.set(fault)
+		s.wantServed(within)
+		holder.repair()
+		s.run(time.Minute - time.Since(began))
+	}
 }
 
 // takeRoles returns the states for which hooks have run on m since the last call.

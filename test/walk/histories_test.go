@@ -24,7 +24,7 @@ func inClouds(s shape) []shape   { return []shape{s, s.at(hetzner), s.at(aws)} }
 func only(s ...shape) []shape    { return s }
 
 func allHistories() []history {
-	return slices.Concat(lostKnowledge, guards, waits, orders, controls)
+	return slices.Concat(lostKnowledge, guards, waits, repeatedFaults, orders, controls)
 }
 
 // TestHistories plays each history on its first shape, which keeps the quick suite quick.
@@ -63,6 +63,37 @@ var lostKnowledge = []history{
 			s.lb(1).restartDaemon(time.Second)
 		}
 		s.wantServed(0)
+	}},
+	{"a leader that returns does not start a wait again", only(threeRanked), func(s *site) { returnDuringWait(s, s.lb(1).powerOff) }},
+	{"a leader that was isolated does not start a wait again", only(threeRanked), func(s *site) {
+		returnDuringWait(s, func() { s.lb(1).set(func(f *faults) { f.isolated = true }) })
+	}},
+	{"elections do not start a wait again with layer2", only(threeEqual.at(layer2)), func(s *site) {
+		s.lb(2).stopDaemon(false)
+		s.run(time.Minute)
+		s.lb(1).setPublic(cablePulled)
+		s.run(4 * time.Minute)
+		s.lb(3).forceElection()
+		s.wantServed(4 * time.Minute)
+	}},
+	{"an election does not start the wait beside damped members again", only(twoAndWitness), func(s *site) {
+		s.drill(4, haproxyDies, 7*time.Second)
+		s.lb(1).set(haproxyDies)
+		w := s.wantWait(fsm.ReasonWaiting, time.Second)
+		s.run(3 * time.Second)
+		s.lb(2).forceElection()
+		s.wantSameEnd(w)
+		s.wantServed(3 * time.Second)
+	}},
+	{"a leader that returns does not start the wait beside damped members again", only(twoAndWitness), func(s *site) {
+		s.drill(4, haproxyDies, 7*time.Second)
+		s.lb(2).killDaemon()
+		s.lb(1).set(haproxyDies)
+		s.run(3 * time.Second)
+		s.lb(2).startDaemon()
+		s.run(1500 * time.Millisecond)
+		s.lb(2).forceElection()
+		s.wantServed(3 * time.Second)
 	}},
 	{"restarts draw no address to a standby that is cut off too", everywhere(threeEqual), func(s *site) {
 		for _, m := range s.machines {
@@ -109,6 +140,21 @@ var lostKnowledge = []history{
 			}
 		}
 	}},
+}
+
+// returnDuringWait lets lb1 miss the beginning of a long wait, and then lead.
+func returnDuringWait(s *site, goAway func()) {
+	goAway()
+	s.run(time.Minute)
+	s.nullRoute(true)
+	s.run(5 * time.Minute)
+	w := s.wantWait(fsm.ReasonFailedTrial, 30*time.Second)
+	s.run(time.Minute)
+	s.lb(1).repair()
+	s.run(10 * time.Second)
+	s.lb(1).forceElection()
+	s.wantSameEnd(w)
+	s.wantMoveAt(w)
 }
 
 func restartWhileCutOff(s *site, fault publicFault) {
