@@ -22,7 +22,7 @@ func LoggedAddress(s fsm.State, ip netip.Addr, spread bool, now time.Time) Addre
 			a.Refused[r.Member] = now.Add(remaining)
 		}
 	}
-	for _, t := range s.Transitions {
+	for _, t := range s.MovesSinceTransfer() {
 		if t.IP == ip {
 			a.noteMove(t, now)
 		}
@@ -32,10 +32,6 @@ func LoggedAddress(s fsm.State, ip netip.Addr, spread bool, now time.Time) Addre
 
 // noteMove updates Trials, CutOffAt and SilentAt with the move t, which is newer than all that were noted before.
 func (a *Address) noteMove(t fsm.Transition, now time.Time) {
-	if t.Code == fsm.ReasonRequested {
-		a.Trials, a.CutOffAt, a.SilentAt = nil, nil, nil
-		return
-	}
 	delete(a.CutOffAt, t.To)
 	delete(a.SilentAt, t.To)
 	if t.Code.IsReachabilityFault() && !t.FromHasLeft {

@@ -49,10 +49,20 @@ func (d Decision) ChooseTarget(a Address, want string) (id string, why fsm.Reaso
 	case p.isFull(a, c):
 		return "", fsm.Reason{Code: fsm.ReasonFull, Member: c.displayName()}
 	}
-	if why, refused := p.refuseUnreachable(a, c); refused {
+	if why, refused := p.refuseUnreachable(a, c); refused && d.servesClients(a) {
 		return "", why
 	}
 	return want, fsm.Reason{Code: fsm.ReasonRequested, Member: c.displayName()}
+}
+
+// servesClients reports whether nothing suggests that the clients of a fail at its holder. Otherwise the status may recommend a
+// transfer to a member that only seems unreachable, and the operator decides.
+func (d Decision) servesClients(a Address) bool {
+	hasErrors := slices.ContainsFunc(d.Verdicts, func(v Verdict) bool { return v.Holder == a.Holder && v.ClientsGetErrors() })
+	mayBeCutOff := slices.ContainsFunc(d.Addresses, func(each Address) bool {
+		return each.Holder == a.Holder && (each.Reach.CutOff != "" || each.Reach.Suspected != "")
+	})
+	return !hasErrors && !mayBeCutOff
 }
 
 // RefuseDrain returns why the member id should not be drained: it holds an address that would go to a balancer that clients

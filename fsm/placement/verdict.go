@@ -28,6 +28,8 @@ type Verdict struct {
 	// Lacking lists, by the ID of a standby, the backends that the holder serves and that are broken or shut on the standby.
 	Lacking map[string][]string
 
+	// NoTarget says that no other member can take the address, so that a transfer would be refused.
+	NoTarget bool
 	// Rank is the holder's effective priority. It is lowered by the holder's SoftWeight if a standby would serve better.
 	Rank int
 	// Alternative is the name of the best standby that serves what clients miss, or "" if there is none. Reason says why the
@@ -67,8 +69,10 @@ func (p *placer) judgeService() []Verdict {
 		verdict.NoServer = slices.ContainsFunc(holder.Report.Checks, func(c fsm.Check) bool { return c.AllServersDown })
 		p.addServiceFaults(verdict, holder)
 		p.addStalls(verdict, a, holder)
+		targets := p.rankTargets(a)
+		verdict.NoTarget = len(targets) == 0
 		if isEligible(holder) {
-			p.addAlternative(verdict, a, holder)
+			p.addAlternative(verdict, a, holder, targets)
 		}
 	}
 	return verdicts
@@ -153,8 +157,7 @@ func (p *placer) lackingByStandby(holder Candidate) map[string][]string {
 
 // addAlternative adds to v the standby that serves what the clients of the eligible holder miss, if there is one. It prefers
 // a standby that is better overall to a standby that only restores some backends.
-func (p *placer) addAlternative(v *Verdict, a Address, holder Candidate) {
-	targets := p.rankTargets(a)
+func (p *placer) addAlternative(v *Verdict, a Address, holder Candidate, targets []Candidate) {
 	i := slices.IndexFunc(targets, func(c Candidate) bool { return p.compareService(holder, c).isStandbyBetter() })
 	if i >= 0 && holder.allowsMoveForBackends() {
 		v.Rank = holder.withSoftWeight().effectivePriority()

@@ -47,7 +47,7 @@ func (s Status) clientErrorsFinding(ip Address, holder Member) Finding {
 		advice = remedy.Advice{}
 	case ip.Wait != nil && ip.Wait.Until != nil:
 		fact += ". For now " + s.describeWait(ip)
-		advice = advice.Append(", or %s", s.adviseMoveNow(ip))
+		advice = s.offerTransfer(advice, ", or %s moves it now", ip)
 	case v.Alternative != "":
 		fact, advice = s.addAlternative(fact, advice, ip, holder)
 	case v.NoServer:

@@ -65,7 +65,6 @@ const (
 const (
 	commandStartBuoy remedy.Command = "sudo systemctl start buoy"
 	commandLog       remedy.Command = "journalctl -u buoy"
-	commandTransfer  remedy.Command = "buoy transfer"
 	commandResume    remedy.Command = "buoy resume"
 	commandHistory   remedy.Command = "buoy history"
 	commandInvite    remedy.Command = "sudo buoy invite"

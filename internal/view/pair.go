@@ -145,8 +145,10 @@ func (s Status) lostPartnerFinding(m Member) Finding {
 		advice = remedy.Advise("repair the network between the members: %s there says what fails", remedy.Doctor)
 	case m.MayServe():
 		fact = m.ID + " does not answer, and whether it serves its clients is not known"
-		advice = remedy.Advise("try the site from outside, and if it does not answer, move the address with %s",
-			remedy.Commandf("buoy transfer %s", partner))
+		advice = remedy.Advise("try the site from outside")
+		if s.PartnerOf(m.ID).Eligible {
+			advice = advice.Append(", and if it does not answer, move the address with %s", remedy.Commandf("buoy transfer %s", partner))
+		}
 	case m.Comparison != nil: // It is the holder, whose clients have a finding of their own.
 		fact = m.ID + " does not answer"
 	}

@@ -2,6 +2,7 @@ package view
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -61,9 +62,36 @@ func (s Status) describeWait(ip Address) string {
 	return fmt.Sprintf("it stays until %s, because %s", end, strings.ReplaceAll(w.Reason, "; ", ", but "))
 }
 
-// adviseMoveNow returns the remedy that ends the wait of ip at once. ip.Wait must not be nil.
-func (s Status) adviseMoveNow(ip Address) remedy.Advice {
-	return remedy.Advise("%s moves it now", s.formatTransferCommand(ip, ip.Wait.Member))
+// offerTransfer returns advice, continued by format, in which %s stands for the command that moves ip now. It returns advice
+// unchanged if that command would be refused.
+func (s Status) offerTransfer(advice remedy.Advice, format string, ip Address) remedy.Advice {
+	if ip.Verdict.NoTarget {
+		return advice
+	}
+	target := ""
+	if ip.Wait != nil && ip.Wait.Until != nil {
+		target = ip.Wait.Member
+	}
+	return advice.Append(format, s.formatTransferCommand(ip, target))
+}
+
+// dampedFinding returns the warning that m is damped. Once m has recovered, it names the transfer that ends the damping: to m if an
+// address is waiting to return there, and otherwise to the holder.
+func (s Status) dampedFinding(m Member) Finding {
+	fact := fmt.Sprintf("%s has failed %d times in %.0f minutes, and is damped: it gets the address only if no other member can have it",
+		m.ID, m.Faults, fsm.FaultWindow.Minutes())
+	advice := remedy.Advise("that ends by itself, and %s shows the faults", commandHistory)
+	if i := slices.IndexFunc(s.Addresses, func(ip Address) bool { return ip.Wait != nil && ip.Wait.Code == fsm.ReasonDamped }); i >= 0 {
+		advice = s.offerTransfer(advice, ". %s ends it now, and moves the address", s.Addresses[i])
+	} else if m.Eligible && len(s.Addresses) > 0 && s.Addresses[0].isAtRest() {
+		advice = advice.Append(". %s ends it now, and moves nothing", s.formatTransferCommand(s.Addresses[0], s.Addresses[0].Holder))
+	}
+	return NewFinding(Damped, fact).WithAdvice(advice)
+}
+
+// isAtRest reports whether the address is at its holder, and is neither moving nor waiting to move.
+func (a Address) isAtRest() bool {
+	return a.State == AddressClaimed && a.Moving == nil && (a.Wait == nil || a.Wait.Until == nil)
 }
 
 // stallFindings returns a warning for each holder whose balancer stalls.

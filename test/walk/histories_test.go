@@ -24,7 +24,7 @@ func inClouds(s shape) []shape   { return []shape{s, s.at(hetzner), s.at(aws)} }
 func only(s ...shape) []shape    { return s }
 
 func allHistories() []history {
-	return slices.Concat(lostKnowledge, guards, waits, repeatedFaults, orders, controls)
+	return slices.Concat(lostKnowledge, guards, waits, repeatedFaults, transfers, orders, controls)
 }
 
 // TestHistories plays each history on its first shape, which keeps the quick suite quick.

@@ -1,0 +1,96 @@
+package walk
+
+import (
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// transfers are the histories in which the operator must have the last word.
+var transfers = []history{
+	{"a transfer just after a bad reload excuses nothing", only(threeEqual, equalPair), func(s *site) {
+		s.lb(2).losesAllServers() // For 5 s, their state is unknown.
+		s.run(2 * time.Second)
+		s.operate(fsm.RequestTransfer, s.lb(2))
+		s.wantHolder(s.lb(2), 3*time.Second)
+		s.wantServed(10 * time.Second)
+	}},
+	{"a transfer does not excuse a backend that has just recovered", only(threeEqual), func(s *site) {
+		s.lb(2).setBackends(true, "web")
+		s.run(10 * time.Second)
+		s.lb(2).repair()
+		s.run(time.Second)
+		s.operate(fsm.RequestTransfer, s.lb(2))
+		s.wantHolder(s.lb(2), 3*time.Second)
+		s.lb(2).setBackends(true, "web")
+		s.wantServed(10 * time.Second)
+	}},
+	{"a transfer ends damping", only(equalPair, twoAndWitness.at(layer2)), func(s *site) {
+		endDamping(s, func() { s.operate(fsm.RequestTransfer, nil) })
+	}},
+	{"the warning names a transfer that ends damping", only(equalPair, rankedPair, twoAndWitness.at(layer2)), func(s *site) {
+		endDamping(s, s.wantAdviceAccepted)
+	}},
+	{"a transfer to the holder ends a trial", only(threeEqual), func(s *site) {
+		s.drill(2, haproxyHangs, 5*time.Second)
+		s.operate(fsm.RequestTransfer, s.holder())
+		s.wantMoves(0, 5*time.Second)
+		s.holder().set(haproxyHangs)
+		s.wantMoves(1, step)
+	}},
+	{"the transfer that the status recommends is accepted", only(twoAndWitness, equalPair), func(s *site) {
+		loseServersBesideBan(s)
+		s.run(10 * time.Second)
+		s.wantAdviceAccepted()
+		s.wantServed(3 * time.Second)
+		s.wantMoves(0, time.Minute)
+	}},
+}
+
+// endDamping damps both balancers, and expects that command makes the status green and the next two failovers quick.
+func endDamping(s *site, command func()) {
+	s.drill(4, haproxyDies, 7*time.Second)
+	if !hasProblem(s.status(), view.Damped) {
+		s.fail("no member is damped: %s", s.describe())
+	}
+	command()
+	s.run(15 * time.Second)
+	if s.status().Health != view.HealthOK {
+		s.fail("want a green status: %s", s.describe())
+	}
+	s.drill(2, haproxyDies, 2*time.Second)
+}
+
+// loseServersBesideBan takes all servers from lb1, while lb2 serves clients and shuts out the probes.
+func loseServersBesideBan(s *site) {
+	s.lb(2).setPublic(membersBanned)
+	s.run(2 * time.Minute)
+	s.lb(1).losesAllServers()
+}
+
+// wantAdviceAccepted expects that the status recommends a transfer, and that the transfer succeeds.
+func (s *site) wantAdviceAccepted() {
+	r, found := s.findRecommendedTransfer()
+	if !found {
+		s.fail("the status recommends no transfer: %s", s.describe())
+	} else if err := s.command(r); err != nil {
+		s.fail("the recommended transfer has failed: %v", err)
+	}
+}
+
+// findRecommendedTransfer returns the first `buoy transfer` that a finding names.
+func (s *site) findRecommendedTransfer() (r fsm.Request, found bool) {
+	for _, f := range s.status().Problems {
+		for _, command := range f.Commands {
+			if arguments, isTransfer := strings.CutPrefix(command, "buoy transfer"); isTransfer {
+				target, flag, _ := strings.Cut(arguments, " --ip ")
+				ip, _ := netip.ParseAddr(flag) // It is zero without the flag.
+				return fsm.Request{Kind: fsm.RequestTransfer, Target: strings.TrimSpace(target), IP: ip}, true
+			}
+		}
+	}
+	return fsm.Request{}, false
+}
