@@ -58,7 +58,7 @@ func (l *loop) askCloudIfAlone(r reading) {
 	a.running, a.askedAt = true, now
 	first := a.since.Equal(now)
 	l.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(l.ctx, askAloneSlowInterval)
+		ctx, cancel := context.WithTimeout(l.ctx, aloneLifetime/2) // The last confirmation lasts until the next answer.
 		defer cancel()
 		holding, err := l.cfg.Claimer.Holder(ctx, ip)
 		l.postToLoop(func(l *loop) {

@@ -41,10 +41,10 @@ const (
 
 // RequestLimits says how long the leader may work on a request of each kind.
 var RequestLimits = map[RequestKind]time.Duration{
-	RequestTransfer: 15 * time.Second,
+	RequestTransfer: 30 * time.Second, // A slow cloud may have to be asked twice.
 	RequestDrain:    5 * time.Second,
 	RequestUndrain:  5 * time.Second,
-	RequestPause:    5 * time.Second,
+	RequestPause:    10 * time.Second, // A write may be waiting for its answer.
 	RequestResume:   5 * time.Second,
 	RequestRemove:   50 * time.Second, // The cloud may have to move the address first.
 }

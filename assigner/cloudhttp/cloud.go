@@ -21,9 +21,6 @@ import (
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
-// claimTimeout bounds the one request that moves an address.
-const claimTimeout = 4 * time.Second
-
 // Options configure the provider of a cloud. Node and Version are required, and so is TokenFile or Token if the
 // cloud has tokens.
 type Options struct {
@@ -162,7 +159,7 @@ func (c *Cloud) SetID(id string) {
 // WriteClaim calls send, which makes the one request that moves ip to instance. send returns the ID of the resulting action, or ""
 // if there is nothing to wait for. check runs before each write to the connection.
 func (c *Cloud) WriteClaim(ctx context.Context, ip netip.Addr, instance string, check func() error, send func(context.Context) (action string, err error)) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	ctx, p := withPermit(ctx, check)
 	defer p.stop(nil)

@@ -191,8 +191,12 @@ func TestAddressThatHasFailedIsTriedLast(t *testing.T) {
 func TestAllAddressesDead(t *testing.T) {
 	inZones(t, []string{"10.0.1.7", "10.0.2.7"}, func(t *testing.T, z *zones, cloud *Cloud) {
 		z.dead["10.0.1.7"], z.dead["10.0.2.7"] = true, true
+		began := time.Now()
 		if _, isConnectError := errors.AsType[*ConnectError](send(t.Context(), cloud, http.MethodGet)); !isConnectError {
 			t.Error("the error does not say that there is no connection")
+		}
+		if took := time.Since(began); took > 2*time.Second {
+			t.Errorf("the read has waited %v for a connection", took)
 		}
 	})
 }
@@ -210,4 +214,45 @@ func TestAddressThatHasFailedWithoutANameserver(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// TestSlowDialsKeepToTheTicket: however slowly three addresses connect, a claim is written once at most, and never after
+// its ticket has ended.
+func TestSlowDialsKeepToTheTicket(t *testing.T) {
+	const lifetime = 750 * time.Millisecond
+	addresses := []string{"10.0.1.7", "10.0.2.7", "10.0.3.7"}
+	delays := []time.Duration{0, 200, 349, 400, 551, 749, 751, 5000}
+	for n := range len(delays) * len(delays) * len(delays) {
+		inZones(t, addresses, func(t *testing.T, z *zones, cloud *Cloud) {
+			delayOf, first := map[string]time.Duration{}, time.Hour
+			for i, address := range addresses {
+				delayOf[address+":80"] = delays[n>>(3*i)%len(delays)] * time.Millisecond
+				first = min(first, time.Duration(i)*raceDelay+delayOf[address+":80"])
+			}
+			cloud.Transport.dialer.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+				select {
+				case <-time.After(delayOf[address]):
+					return z.dial(ctx, network, address)
+				case <-ctx.Done():
+					return nil, ctx.Err()
+				}
+			}
+			began := time.Now()
+			check := func() error {
+				if time.Since(began) >= lifetime {
+					return errors.New("the ticket has ended")
+				}
+				return nil
+			}
+			_, err := cloud.WriteClaim(t.Context(), netip.Addr{}, "1", check, func(ctx context.Context) (string, error) {
+				return "", send(ctx, cloud, http.MethodPost)
+			})
+			time.Sleep(dialTimeout)
+			z.change(func() {
+				if inTime := first < lifetime; len(z.posts) > 1 || (len(z.posts) == 1) != inTime || (err == nil) != inTime {
+					t.Errorf("%v: written to %v: %v", delayOf, z.posts, err)
+				}
+			})
+		})
+	}
 }

@@ -35,10 +35,10 @@ const (
 const (
 	reportTimeout    = 2 * time.Second
 	selfTestTimeout  = 2 * time.Second
-	holderTimeout    = 8 * time.Second
+	holderTimeout    = 20 * time.Second
 	confirmTimeout   = time.Second // enough for the few probes of the leader that package cluster makes
 	admitTimeout     = 45 * time.Second
-	initTimeout      = 30 * time.Second // the cloud may be slow to name the holders
+	initTimeout      = 45 * time.Second // the cloud may be slow to name the holders
 	localJoinTimeout = 2 * time.Minute
 	leaveTimeout     = 75 * time.Second
 	reloadTimeout    = 10 * time.Second // the files may be on a busy disk

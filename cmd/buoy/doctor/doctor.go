@@ -26,8 +26,11 @@ import (
 )
 
 const (
-	// examinationTimeout bounds each examination, and so the whole run, because all examinations run at the same time.
-	examinationTimeout = 5 * time.Second
+	// examinationTimeout bounds an examination. It is long enough for one slow answer of the cloud's API.
+	examinationTimeout = 8 * time.Second
+	// cloudTimeout bounds cloudExamination, which needs several such answers. An API that does not answer ends it sooner.
+	cloudTimeout     = 90 * time.Second
+	cloudExamination = "cloud"
 	// examinationGrace is the extra time after which an examination counts as hanging. Some calls ignore the context, such as
 	// a read from a dead disk.
 	examinationGrace = time.Second
@@ -190,7 +193,7 @@ func (d *doctor) listExaminations() []examination {
 		{"hooks", d.examineHooks},
 		{"units", d.examineUnits},
 		{"ports", d.examinePorts},
-		{"cloud", d.examineProvider},
+		{cloudExamination, d.examineProvider},
 		{apiCheck, d.examineAPIRoute},
 		{"clock", d.examineClock},
 		{"checks", func(context.Context) []Finding { return d.examineHealthChecks() }},
@@ -214,21 +217,12 @@ func Examine(ctx context.Context, n Node, each func(Finding)) (view.Status, erro
 	return status, nil
 }
 
-// runExaminations runs all examinations at the same time. An examination that hangs is reported as a problem, and its
-// goroutine ends with the process.
+// runExaminations runs all examinations at the same time.
 func runExaminations(ctx context.Context, all []examination, each func(Finding)) error {
-	limit, cancel := context.WithTimeout(ctx, examinationTimeout+examinationGrace)
-	defer cancel()
-	running, cancel := context.WithTimeout(ctx, examinationTimeout)
-	defer cancel()
 	results := make([]chan []Finding, len(all))
 	for i, e := range all {
-		results[i] = make(chan []Finding, 2) // There is room for the result and the timeout. The first to arrive counts.
-		go func() { results[i] <- e.run(running) }()
-		context.AfterFunc(limit, func() {
-			results[i] <- []Finding{newProblem(e.name, "look for a disk or a program that hangs: dmesg, ps",
-				"no result within %v", examinationTimeout)}
-		})
+		results[i] = make(chan []Finding, 1)
+		go func() { results[i] <- e.runInTime(ctx) }()
 	}
 	for _, result := range results {
 		found := <-result
@@ -240,6 +234,26 @@ func runExaminations(ctx context.Context, all []examination, each func(Finding))
 		}
 	}
 	return nil
+}
+
+// runInTime returns the findings of e. An examination that hangs is reported as a problem, and its goroutine ends with the process.
+func (e examination) runInTime(ctx context.Context) []Finding {
+	timeout := examinationTimeout
+	if e.name == cloudExamination {
+		timeout = cloudTimeout
+	}
+	limit, cancel := context.WithTimeout(ctx, timeout+examinationGrace)
+	defer cancel()
+	running, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	result := make(chan []Finding, 1)
+	go func() { result <- e.run(running) }()
+	select {
+	case found := <-result:
+		return found
+	case <-limit.Done():
+		return []Finding{newProblem(e.name, "look for a disk or a program that hangs: dmesg, ps", "no result within %v", timeout)}
+	}
 }
 
 // isError reports whether err, or an error that it wraps, has the type E.

@@ -27,7 +27,7 @@ import (
 )
 
 // doctorTimeout is far longer than `buoy doctor` takes, because each of its examinations has its own timeout.
-const doctorTimeout = time.Minute
+const doctorTimeout = 2 * time.Minute
 
 // Daemon is the daemon of this machine, as [api.Local] reaches it.
 type Daemon interface {

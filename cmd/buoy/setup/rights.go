@@ -13,8 +13,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// moveTimeout is how long a cloud may take to move the address.
-const moveTimeout = time.Minute
+// moveTimeout is how long a cloud may take to move the address, even if its API is slow.
+const moveTimeout = 2 * time.Minute
 
 // awaitAddresses waits until each address is at a member. Only a write shows whether the token may move addresses, so it
 // prompts for another token if the cloud refuses the write.
