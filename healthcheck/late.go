@@ -17,6 +17,9 @@ const (
 	overloadTime = 10 * time.Second
 	// minBusyShare is the share of a check's time for which HAProxy must have run to count as busy. Answering buoy takes less.
 	minBusyShare = 0.01
+	// unconnectedTime is how long the monitor URL may get no connection while the statistics socket answers. If a reload finds a
+	// port taken, HAProxy pauses its listeners for about 2 s, and then serves again.
+	unconnectedTime = 3 * time.Second
 	// pauseMemory is how long the output of the check mentions a hang from which the same process has recovered.
 	pauseMemory = 10 * time.Minute
 )
@@ -42,13 +45,16 @@ type checkStart struct {
 // excuseLateness returns r, or a milder result if the lack of an answer does not show that HAProxy hangs.
 func (h *HAProxy) excuseLateness(ctx context.Context, r Result, s socketResult, m monitorResult, start checkStart) Result {
 	l := &h.late
-	if !r.TimedOut || (s.answer == answered && h.hasShutFrontend(s.info)) {
-		l.unconnectedSince, l.lateSince = time.Time{}, time.Time{}
+	isPaused := m.answer == refused || (m.answer != answered && h.hasShutFrontend(s.info))
+	// A firewall that is being reloaded drops new connections, even on lo.
+	if s.answer == answered && r.Cause == fsm.CauseDataPath && (isPaused || m.unconnected) {
+		l.unconnectedSince = fsm.Earliest(l.unconnectedSince, start.at)
+		isForBridge := isPaused && h.LifeOnly // The bridge moves nothing, and so need not wait.
+		r.Inconclusive = time.Since(l.unconnectedSince) < unconnectedTime && !isForBridge
 		return r
 	}
-	if s.answer == answered && m.unconnected { // A firewall that is being reloaded drops new connections, also on lo.
-		l.unconnectedSince = fsm.Earliest(l.unconnectedSince, start.at)
-		r.Inconclusive = time.Since(l.unconnectedSince) < fsm.ReturnTime
+	if !r.TimedOut {
+		l.unconnectedSince, l.lateSince = time.Time{}, time.Time{}
 		return r
 	}
 	l.lateSince = fsm.Earliest(l.lateSince, start.at)

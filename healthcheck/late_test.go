@@ -48,18 +48,24 @@ func TestLatenessIsExcused(t *testing.T) {
 	t.Parallel()
 	const hard, inconclusive, saturated = "hard", "inconclusive", "saturated"
 	for name, c := range map[string]struct {
-		socket      outcome
-		unconnected bool
-		busy        bool
-		lasts       time.Duration
-		want        string
+		socket                    outcome
+		unconnected               bool
+		refuses, stopping, bridge bool
+		busy                      bool
+		lasts                     time.Duration
+		want                      string
 	}{
-		"it does not run":             {socket: silent, want: hard},
-		"it runs":                     {socket: silent, busy: true, want: saturated},
-		"it runs, and never answers":  {socket: silent, busy: true, lasts: overloadTime, want: hard},
-		"a SYN is lost":               {socket: answered, unconnected: true, want: inconclusive},
-		"all SYNs are lost":           {socket: answered, unconnected: true, lasts: fsm.ReturnTime, want: hard},
-		"it hangs, with a full queue": {socket: silent, unconnected: true, want: hard},
+		"it does not run":              {socket: silent, want: hard},
+		"it runs":                      {socket: silent, busy: true, want: saturated},
+		"it runs, and never answers":   {socket: silent, busy: true, lasts: overloadTime, want: hard},
+		"a SYN is lost":                {socket: answered, unconnected: true, want: inconclusive},
+		"all SYNs are lost":            {socket: answered, unconnected: true, lasts: unconnectedTime, want: hard},
+		"its listeners are paused":     {socket: answered, refuses: true, lasts: 2500 * time.Millisecond, want: inconclusive},
+		"they stay paused":             {socket: answered, refuses: true, lasts: 3 * time.Second, want: hard},
+		"the bridge finds them paused": {socket: answered, refuses: true, bridge: true, want: hard},
+		"it is stopping":               {socket: answered, refuses: true, stopping: true, want: hard},
+		"it is dead":                   {socket: refused, refuses: true, want: hard},
+		"it hangs, with a full queue":  {socket: silent, unconnected: true, want: hard},
 	} {
 		synctest.Test(t, func(t *testing.T) { // The clock stands still, however slow the machine is.
 			h := NewHAProxy("/nonexistent", "", 0)
@@ -69,7 +75,13 @@ func TestLatenessIsExcused(t *testing.T) {
 				start.used = 1
 			}
 			h.late.lateSince, h.late.unconnectedSince = start.at.Add(-c.lasts), start.at.Add(-c.lasts)
-			r := h.excuseLateness(t.Context(), Result{TimedOut: true}, socketResult{answer: c.socket}, monitorResult{unconnected: c.unconnected}, start)
+			h.LifeOnly = c.bridge
+			s, m := socketResult{answer: c.socket}, monitorResult{requested: true, answer: silent, unconnected: c.unconnected}
+			s.info.stopping = c.stopping
+			if c.refuses {
+				m.answer = refused
+			}
+			r := h.excuseLateness(t.Context(), evaluateAnswers(s, m, 0), s, m, start)
 			got := hard
 			if r.Inconclusive {
 				got = inconclusive
