@@ -71,7 +71,7 @@ type Service struct {
 	Empty bool `json:"empty,omitempty"`
 	// Stopped says that servers have stopped answering, and that HAProxy now finds no backend for any request.
 	Stopped bool `json:"stopped,omitempty"`
-	// Starved says that good answers of the servers have stopped, and that clients get 5xx or wait for a free connection instead.
+	// Starved says that good answers of the servers have stopped, and that clients get 5xx instead.
 	// StarvingEnded says that the balancer knows of Demand.Starved, and that this does not apply to it any more.
 	Starved       bool `json:"starved,omitempty"`
 	StarvingEnded bool `json:"starving_ended,omitempty"`

@@ -213,7 +213,7 @@ func (h *HAProxy) refreshTable(ctx context.Context, s socketResult) proxies.Serv
 }
 
 // addBackends returns r with the facts about the backends. A healthy result becomes a soft failure if the table is overdue
-// or too large.
+// or too large, or shows errors that one visitor may have caused.
 func (h *HAProxy) addBackends(r Result, s socketResult, monitorFails bool) Result {
 	t := &h.table
 	service := t.service
@@ -232,6 +232,9 @@ func (h *HAProxy) addBackends(r Result, s socketResult, monitorFails bool) Resul
 		r.State, r.Cause = SoftFailure, fsm.CauseTable
 		r.Output = fmt.Sprintf("backends: %d with %d servers are beyond buoy's limit of %d and %d, so it notices a lost one late; divide the sites among several clusters",
 			t.servers.Backends, t.servers.Count, proxies.MaxBackends, proxies.MaxServers)
+	case r.State == Healthy && t.history.HasOnlyErrors() && !service.Starved && !service.Stopped:
+		r.State, r.Cause = SoftFailure, fsm.CauseOnlyErrors
+		r.Output = "only errors: all recent requests have failed, and buoy's own requests get their usual answers"
 	case r.State != HardFailure && s.answer == answered && len(t.missing) > 0:
 		r.Output += "; no working server for " + formatMissing(t.missing, maxOutput-len(r.Output))
 	}

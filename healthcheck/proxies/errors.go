@@ -16,6 +16,8 @@ const (
 	// the first and the fifth reading.
 	steadyTime   = 3500 * time.Millisecond
 	maxSteadyGap = 2 * time.Second
+	// busyRate is how many answers a second make a site busy.
+	busyRate = 3
 	// stoppedAfter is how long servers that answered steadily must be silent before their answers count as stopped.
 	stoppedAfter = 10 * time.Second
 	// maxClientGap is the longest gap between requests that still count as those of the same clients.
@@ -97,6 +99,17 @@ func (s *stallDetector) noteRequests(requests, answers, errors int) {
 // wasSteady reports whether the last run of answers was long enough for its end to mean something.
 func (s *stallDetector) wasSteady() bool {
 	return s.answers >= minErrors && s.answeredAt.Sub(s.beganAt) >= steadyTime
+}
+
+// wasBusyFor reports whether the last run of answers has lasted for d, at the rate of a busy site.
+func (s *stallDetector) wasBusyFor(d time.Duration) bool {
+	run := s.answeredAt.Sub(s.beganAt)
+	return run >= d && float64(s.answers) >= busyRate*run.Seconds()
+}
+
+// isStopping reports whether only errors have followed a steady run of answers for askAfter.
+func (s *stallDetector) isStopping(now time.Time) bool {
+	return s.wasSteady() && s.errors.count > 1 && now.Sub(s.answeredAt) >= askAfter
 }
 
 // recordReading notes the answers and errors since the last reading. maxGap is the longest gap before and between the

@@ -13,11 +13,10 @@ type Frontends struct {
 	Denied     int      // connections and requests that rules of the configuration have refused
 	TCP        bool     // at least one frontend is in TCP mode
 
-	forwarded         int  // HTTP requests for which the frontends have looked for a backend
-	errors            int  // answers with a status of 5xx
-	deniedRequests    int  // HTTP requests that rules have denied
-	tcpTotal, tcpOpen int  // the connections in TCP mode: all so far, and those that are open
-	atMaxconn         bool // all connections of a frontend are in use
+	forwarded         int // HTTP requests for which the frontends have looked for a backend
+	errors            int // answers with a status of 5xx
+	deniedRequests    int // HTTP requests that rules have denied
+	tcpTotal, tcpOpen int // the connections in TCP mode: all so far, and those that are open
 }
 
 // addFrontend adds the frontend in this line.
@@ -41,7 +40,7 @@ func (f *Frontends) addFrontend(c *columns) {
 	}
 	f.Open = append(f.Open, name)
 	if used, limit := c.parseNumber(colSessions), c.parseNumber(colMaxSessions); limit > 0 && used >= limit {
-		f.Full, f.atMaxconn = fmt.Sprintf("frontend %s: %d of %d connections in use", name, used, limit), true
+		f.Full = fmt.Sprintf("frontend %s: %d of %d connections in use", name, used, limit)
 	}
 	if used, limit := c.parseNumber(colRate), c.parseNumber(colMaxRate); limit > 0 && used >= limit {
 		f.Full = fmt.Sprintf("frontend %s: %d of %d sessions a second", name, used, limit)

@@ -20,7 +20,6 @@ type History struct {
 	frontends   Frontends // in the last overview
 	unroutedTCP int       // the clients in TCP mode for which no backend has been chosen yet
 	totals      requestCounts
-	stall       stallDetector // of the requests that find a backend
 	starving    starving
 }
 
@@ -68,7 +67,7 @@ func (h *History) updateOverview(t Table, now time.Time) {
 		h.detailsAt = time.Time{}
 	} else {
 		unrouted := min(counterIncrease(h.totals.unrouted, totals.unrouted), counterIncrease(h.totals.errors, totals.errors))
-		h.stall.recordReading(routed, unrouted, maxClientGap, now)
+		h.starving.routing.recordReading(routed, unrouted, maxClientGap, now)
 	}
 	h.pid, h.frontends, h.totals = t.PID, t.Frontends, totals
 	h.overviewAt = now
@@ -84,8 +83,8 @@ func (h *History) updateBackends(t Table, isNewProcess bool) (routed int, totals
 	totals = requestCounts{unrouted: t.Frontends.forwarded, errors: t.Frontends.errors}
 	for _, line := range t.overview {
 		b := known[line.name]
-		if h.stall.stopped && (b == nil || b.line.unpublished) && !line.unpublished { // a new backend may end the stall
-			h.stall = stallDetector{}
+		if h.starving.routing.stopped && (b == nil || b.line.unpublished) && !line.unpublished { // a new backend may end the stall
+			h.starving.routing = stallDetector{}
 		}
 		if b == nil {
 			b = &backendHistory{}

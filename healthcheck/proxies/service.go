@@ -48,8 +48,7 @@ func (h *History) partitionByUse(demand fsm.Demand, now time.Time) (used, others
 
 // Service returns the facts about the backends. The caller adds the facts about the ports, the process and the monitor URL.
 func (h *History) Service(demand fsm.Demand, now time.Time) fsm.Service {
-	s := fsm.Service{Stopped: h.stall.stopped, Empty: h.pid != 0 && !slices.ContainsFunc(h.backends, (*backendHistory).servesClients)}
-	h.starving.addFacts(&s, now)
+	s := fsm.Service{Empty: h.pid != 0 && !slices.ContainsFunc(h.backends, (*backendHistory).servesClients)}
 	used, others := h.partitionByUse(demand, now)
 	for _, b := range used {
 		facts := b.collectFacts(now)
@@ -71,6 +70,7 @@ func (h *History) Service(demand fsm.Demand, now time.Time) fsm.Service {
 			s.Backends = append(s.Backends, fsm.Backend{Name: u.Name, State: fsm.BackendAbsent})
 		}
 	}
+	h.starving.addFacts(&s, now)
 	return s
 }
 

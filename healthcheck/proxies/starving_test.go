@@ -1,6 +1,7 @@
 package proxies
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -22,7 +23,7 @@ func TestWhenClientsStarve(t *testing.T) {
 		"the server hangs":                 {story: func(h haproxy) { h.backend("web").hung = true; h.run(16, "web") }, starved: true},
 		"the server is in maintenance":     {story: func(h haproxy) { h.backend("web").maintenance = true; h.run(30, "web") }},
 		"a rule denies with 429":           {story: func(h haproxy) { h.deny(30, 429) }},
-		"all connections are in use":       {story: func(h haproxy) { h.full = true; h.run(10) }, starved: true},
+		"all connections are in use":       {story: func(h haproxy) { h.full = true; h.run(30) }},
 		"they are, and clients are served": {story: func(h haproxy) { h.full = true; h.run(30, "web") }},
 		"the agent dies, and a rule denies with 500": {
 			story: func(h haproxy) { h.backend("agent").dead = true; h.deny(11, 500) }, starved: true, agent: "broken used missed",
@@ -65,5 +66,45 @@ func TestOwnRequestsDoNotKeepClientsStarving(t *testing.T) {
 	}
 	if len(askedAfter) < 2 || askedAfter[1] >= stoppedAfter || askedAfter[len(askedAfter)-1] > 30*time.Second || h.service().Starved {
 		t.Errorf("asked after %v; starved in the end: %v", askedAfter, h.service().Starved)
+	}
+}
+
+// TestOneVisitorOnlyWarns: clients get answers for 90 s, and then only errors come. No request of the balancer reaches a server.
+func TestOneVisitorOnlyWarns(t *testing.T) {
+	for name, c := range map[string]struct {
+		rate          int    // requests a second
+		then          string // the backend that they are for when the errors come
+		before, after int    // how many of the balancer's own requests fail
+		isOutage      bool
+	}{
+		"a tab polls a broken URL":                    {rate: 1, then: "web"},
+		"the same on a site that needs its name":      {rate: 1, then: "web", before: 1, after: 1},
+		"the balancer's own request fails too":        {rate: 1, then: "web", before: 1, after: 2, isOutage: true},
+		"the servers of a busy site send only 503":    {rate: 5, then: "web", before: 1, after: 1, isOutage: true},
+		"a scanner asks for unknown hosts":            {rate: 1, then: "no such", before: 1, after: 1},
+		"the balancer's own request finds no backend": {rate: 1, then: "no such", after: 1, isOutage: true},
+		"the map of a busy site is empty":             {rate: 5, then: "no such", before: 1, after: 1, isOutage: true},
+	} {
+		h, wasOutage := newFakeHAProxy("web"), false
+		play := func(seconds int, backend string, unanswered int) (asked int) {
+			for range seconds {
+				h.run(1, slices.Repeat([]string{backend}, c.rate)...)
+				wasOutage = wasOutage || h.service().Starved || h.service().Stopped
+				if h.history.WantsRequests(false, h.now) {
+					h.ask("no such", unanswered)
+					h.history.NoteRequests(unanswered, h.now)
+					asked++
+				}
+			}
+			return asked
+		}
+		if asked := play(90, "web", c.before); asked != 1 {
+			t.Errorf("%s: while clients were served, the balancer has asked itself %d times", name, asked)
+		}
+		h.backend("web").sends503 = true
+		play(180, c.then, c.after)
+		if wasOutage != c.isOutage || !h.history.HasOnlyErrors() {
+			t.Errorf("%s: outage: %v, only errors: %v", name, wasOutage, h.history.HasOnlyErrors())
+		}
 	}
 }

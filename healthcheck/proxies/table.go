@@ -20,9 +20,8 @@ type Table struct {
 	PID       int // the process that has answered; 0 if the answer has no `show info`
 	Frontends Frontends
 
-	atMaxconn bool // all connections of the process are in use
-	overview  []backendLine
-	details   []backendDetails
+	overview []backendLine
+	details  []backendDetails
 }
 
 // backendLine holds the values of a backend's own line in the table, without the lines of its servers.
@@ -79,7 +78,6 @@ func Parse(answer io.Reader, withOverview bool) (Table, error) {
 	var c columns
 	var next backendDetails // the servers of a backend come before the backend itself
 	tables := 0
-	info := map[string]int{}
 	lines := bufio.NewScanner(answer)
 	lines.Split(scanRecords)
 	for lines.Scan() {
@@ -87,7 +85,9 @@ func Parse(answer io.Reader, withOverview bool) (Table, error) {
 		case bytes.HasPrefix(line, []byte("# ")):
 			tables++
 		case !c.splitLine(line):
-			addInfo(info, line)
+			if pid, found := bytes.CutPrefix(line, []byte("Pid: ")); found {
+				t.PID, _ = strconv.Atoi(string(pid))
+			}
 		case c.hasValue(colType, "0"):
 			t.Frontends.addFrontend(&c)
 		case c.hasValue(colType, "1") && withOverview && tables == 1:
@@ -101,17 +101,7 @@ func Parse(answer io.Reader, withOverview bool) (Table, error) {
 			next.regular.addServer(&c)
 		}
 	}
-	t.PID, t.atMaxconn = info["Pid"], info["Maxconn"] > 0 && info["CurrConns"] >= info["Maxconn"]
 	return t, lines.Err()
-}
-
-// addInfo adds the number in a line of `show info` to info, if it is one that matters here.
-func addInfo(info map[string]int, line []byte) {
-	key, value, _ := bytes.Cut(line, []byte(": "))
-	switch string(key) {
-	case "Pid", "Maxconn", "CurrConns":
-		info[string(key)], _ = strconv.Atoi(string(value))
-	}
 }
 
 // withLine returns d with the line of its backend. If the backend has only backup servers, they count as regular servers.

@@ -26,13 +26,13 @@ func TestFrontends(t *testing.T) {
 	}
 	www := []string{"www"}
 	for lines, want := range map[string]Frontends{
-		frontend("www", "5", "5", "0", "0", "OPEN"): {Open: www, Full: "frontend www: 5 of 5 connections in use", Denied: 7, atMaxconn: true},
-		frontend("www", "5", "5", "0", "0", "FULL"): {Open: www, Full: "frontend www: 5 of 5 connections in use", Denied: 7, atMaxconn: true},
+		frontend("www", "5", "5", "0", "0", "OPEN"): {Open: www, Full: "frontend www: 5 of 5 connections in use", Denied: 7},
+		frontend("www", "5", "5", "0", "0", "FULL"): {Open: www, Full: "frontend www: 5 of 5 connections in use", Denied: 7},
 		frontend("www", "0", "9", "5", "5", "OPEN"): {Open: www, Full: "frontend www: 5 of 5 sessions a second", Denied: 7},
 		frontend("www", "4", "5", "4", "5", "OPEN"): {Open: www, Denied: 7},
 		frontend("www", "5", "5", "5", "5", "STOP"): {Shut: www, Denied: 7},
 		frontend("a", "1", "5", "", "", "OPEN") + frontend("b", "9", "9", "", "", "OPEN"): {
-			Open: []string{"a", "b"}, Full: "frontend b: 9 of 9 connections in use", Denied: 14, atMaxconn: true,
+			Open: []string{"a", "b"}, Full: "frontend b: 9 of 9 connections in use", Denied: 14,
 		},
 		frontend("www", "0", "0", "0", "0", "OPEN") + frontend("x", "-1", "-1", "-1", "", "PAUSED"): {Open: www, Shut: []string{"x"}, Denied: 14},
 		"short\n\n": {},

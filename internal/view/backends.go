@@ -97,7 +97,7 @@ func adviseOnErrors(v placement.Verdict, holder Member) remedy.Advice {
 	case v.Stopped:
 		return remedy.Advise("correct the use_backend rules and their maps in haproxy.cfg on %s", holder.ID)
 	case len(v.Failing) == 0:
-		return remedy.Advise("see in the log of HAProxy on %s whether servers send 5xx, a rule denies requests, or maxconn is reached", holder.ID)
+		return remedy.Advise("see in the log of HAProxy on %s whether servers send 5xx, or a rule denies requests", holder.ID)
 	case v.Failing[0].Port:
 		return remedy.Advise("correct the bind lines in haproxy.cfg on %s, or ports in buoy.yaml", holder.ID)
 	}

@@ -36,6 +36,10 @@ var explanations = map[string]explanation{
 		"monitor fail", "the monitor URL of HAProxy on %s answers 503, although servers are up",
 		remedy.Advise("see which servers the line `monitor fail` of haproxy.cfg asks for, and start them"), "",
 	},
+	fsm.CauseOnlyErrors: {
+		"only errors", "all recent requests to HAProxy on %s have failed, but one visitor may have sent them",
+		remedy.Advise("try the site, and see in HAProxy's log which requests fail"), "",
+	},
 	fsm.CauseSocket:     {"stats socket", "HAProxy on %s serves, but buoy cannot use its stats socket, and so may misjudge a hang", adviceRunDoctor, ""},
 	fsm.CauseMonitorURL: {"monitor URL", "HAProxy on %s serves, but no longer has its monitor-uri", remedy.Advise("run %s there", remedy.Setup), RepairHAProxyLines},
 }

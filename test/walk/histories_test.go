@@ -246,6 +246,21 @@ var guards = []history{
 		s.holder().losesAllServers()
 		s.wantServed(100 * time.Second)
 	}},
+	{"no servers, and the only standby shuts out the probes", inClouds(twoAndWitness), func(s *site) {
+		loseServersBesideBan(s)
+		s.wantServed(45 * time.Second)
+	}},
+	{"no servers, a closed firewall, and the only standby shuts out the probes", only(twoAndWitness), func(s *site) {
+		loseServersBesideBan(s)
+		s.lb(1).set(firewallShuts)
+		s.wantServed(45 * time.Second)
+	}},
+	{"no route, and the only standby shuts out the probes", only(twoAndWitness), func(s *site) {
+		s.lb(2).setPublic(membersBanned)
+		s.run(2 * time.Minute)
+		s.lb(1).setPublic(noRoute)
+		s.wantServed(45 * time.Second)
+	}},
 	{"a standby does not list its backends", only(twoAndWitness), func(s *site) {
 		s.lb(2).set(func(f *faults) { f.socketLost = true })
 		s.lb(1).losesAllServers()

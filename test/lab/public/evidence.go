@@ -19,7 +19,7 @@ const (
 	// onQuietSite is how soon a fault must be found without clients whose absence could raise a suspicion.
 	onQuietSite = 90 * time.Second
 	// untilTrial is how long a play waits for the trial that follows a red status.
-	untilTrial = 7 * time.Minute
+	untilTrial = time.Minute
 )
 
 // evidencePlays returns these plays.
@@ -135,12 +135,12 @@ func backendPlays() []Play {
 	only503 := func(s *site) { s.servers[s.lb(1).Private].status.Store(503) }
 	small := Setup{Rules: "maxconn 60", Preferred: true}
 	trial := func(p Play) Play {
-		p.Key, p.Title, p.moves, p.ends, p.finding = p.Key+"-trial", p.Title+", for minutes", 1, "", ""
-		p.within, p.watchFor = untilTrial, untilTrial+90*time.Second
+		p.Key, p.Title, p.moves, p.ends, p.finding = p.Key+"-trial", p.Title+", until a trial", 1, "", ""
+		p.within, p.watchFor = untilTrial, 2*untilTrial
 		return p
 	}
 	sends503 := turnsRed("only-503", "the server passes its check, and sends only 503", Setup{Preferred: true}, only503)
-	full := turnsRed("maxconn", "dead connections fill maxconn", small, fillMaxconn)
+	full := warns("maxconn", "dead connections fill maxconn", small, view.FailedCheck, fillMaxconn).lasting(untilTrial)
 	all503 := func(s *site) { s.onAll(func(b *lab.Balancer) { s.servers[b.Private].status.Store(503) }) }
 	return []Play{
 		movesOnce("spoe", "the SPOE agent dies, and requests are denied", withAgent, byBackends, killAgent).inShortRun(),
@@ -154,8 +154,8 @@ func backendPlays() []Play {
 		movesOnce("use-server-lost", "the same, and the named server is lost", Setup{Servers: named}, byBackends, func(s *site) { s.check(s.lb(1).LoseServers()) }),
 		staysGreen("release-weights", "a release by weights, one balancer after the other", two, release("set weight app/app1 0", "set weight app/app2 1")),
 		staysGreen("release-maint", "a release by MAINT, one balancer after the other", two, release("set server app/app1 state maint", "set weight app/app2 1")),
-		sends503.inShortRun(), trial(sends503), full.inShortRun(), trial(full),
-		turnsRed("only-503-on-all", "all servers send only 503, for minutes", Setup{}, all503).lasting(untilTrial),
+		sends503.inShortRun(), trial(sends503), full.inShortRun(),
+		turnsRed("only-503-on-all", "all servers send only 503", Setup{}, all503).lasting(untilTrial),
 		turnsRed("only-503-restart", "all servers send only 503, and the holder's daemon is restarted", Setup{}, func(s *site) {
 			all503(s)
 			s.pause(14 * time.Second)
@@ -188,14 +188,24 @@ func visitorPlays() []Play {
 		})
 	}
 	noServer := lone("error", "only 500, and / reaches no server", "http-request redirect location /x if { path / } { src 10.0.0.0/8 }")
-	noServer.Key, noServer.worst, noServer.ends, noServer.mayBeRed = "lone-error-for-minutes", "", view.HealthDegraded, true
+	noServer.Key, noServer.worst, noServer.ends = "lone-error-redirect", view.HealthWarning, view.HealthWarning
 	noServer.fault = func(s *site) { s.visit("/", 7*time.Second); s.wg.Go(func() { s.visit("/error", time.Hour) }) }
 	byName := lone("error", "only 500, on a site that needs its name", "http-request deny deny_status 503 unless { hdr(host) -i "+lab.SiteName+" }")
 	byName.Key = "lone-error-by-name"
+	// As with a map of host names, buoy's own requests find no backend.
+	const byMap = "use_backend app if { path -u 0 / } !{ hdr(user-agent) buoy-pair }"
+	scanner := warns("scanner", "a lone visitor gets answers, and then a scanner finds no backend", Setup{NoClients: true, Route: byMap}, view.FailedCheck, func(s *site) {
+		s.visit("/", 7*time.Second)
+		s.visit("/unknown", 25*time.Second)
+	})
+	emptyMap := turnsRed("empty-map", "the same site is busy, and its map is emptied", Setup{Route: byMap}, func(s *site) {
+		s.pause(8 * time.Second)
+		s.tellHAProxy(s.lb(1), "clear acl #0")
+	})
 	unnamed := lone("other", "asks for what use-server sends nowhere", "")
 	unnamed.setup.Servers, unnamed.worst, unnamed.ends = "use-server named if { path / }\n  server named %[1]s check inter 1s weight 0", "", view.HealthDegraded
 	return []Play{
-		lone("error", "only 500 at one URL", "").inShortRun(), byName, unnamed, noServer.lasting(untilTrial),
+		lone("error", "only 500 at one URL", "").inShortRun(), byName, unnamed, noServer.lasting(untilTrial), scanner, emptyMap,
 		lone("429", "is denied with 429", "http-request deny deny_status 429 if { path /429 }"),
 		lone("503", "is denied with 503", "http-request deny deny_status 503 if { path /503 }"),
 		warns("websockets", "20 WebSockets stay, and 14 s later 8 plain requests get 502", Setup{NoClients: true}, view.Backends, keepWebSockets).lasting(40 * time.Second).inShortRun(),

@@ -48,10 +48,11 @@ type Setup struct {
 	// have %[1]s for the server's address.
 	Rules, Servers, Sections string
 	MaxConnections           int
-	OnlyByName               bool // there is no default backend
-	Agent                    bool // a SPOE agent on each balancer sees each request
-	Lua                      bool // the paths /block and /work run luaScript
-	StatsFile                bool // a reload keeps the counters, which needs HAProxy 3
+	Route                    string // replaces the default backend
+	OnlyByName               bool   // there is no default backend
+	Agent                    bool   // a SPOE agent on each balancer sees each request
+	Lua                      bool   // the paths /block and /work run luaScript
+	StatsFile                bool   // a reload keeps the counters, which needs HAProxy 3
 }
 
 // Size makes a site larger than usual. A field that is 0 changes nothing.
@@ -135,6 +136,7 @@ func (s Setup) editHAProxy(b *lab.Balancer, f *haproxyfile.File) (err error) {
 		f.Global, f.Rules = append(f.Global, "stats-file "+write("counters", "")), append(f.Rules, "guid www")
 		f.Backend[0] += " guid app1\n  guid app"
 	}
+	f.Route = s.Route
 	if s.OnlyByName {
 		f.Route = "use_backend app if { hdr(host) -i " + lab.SiteName + " }"
 	}
