@@ -40,6 +40,22 @@ func TestCutOffHolderLosesTheAddress(t *testing.T) {
 	}
 }
 
+// TestLostLinkMovesTheAddressOnTime: whenever between two rounds the link goes down, it gets 2 s to return, and hardly more.
+func TestLostLinkMovesTheAddressOnTime(t *testing.T) {
+	for phase := time.Duration(0); phase < time.Second; phase += 230 * time.Millisecond {
+		threeWithPublicSide(t, nil, func(t *testing.T, w *world, p *publicSide) {
+			time.Sleep(phase)
+			writes, began := len(w.cloud.writes()), time.Since(w.start)
+			p.set("lb1", noRoute)
+			p.change(func() { p.linkChanged["lb1"]() })
+			w.settles("lb3", 5*time.Second)
+			if took := w.cloud.writes()[writes].at - began; took < 2*time.Second || took > 2500*time.Millisecond {
+				t.Errorf("at the phase %v, the cloud was asked after %v", phase, took)
+			}
+		})
+	}
+}
+
 // TestOneTrialThenRed: the status is red all the while, and the alert begins and ends.
 func TestOneTrialThenRed(t *testing.T) {
 	threeWithPublicSide(t, nil, func(t *testing.T, w *world, p *publicSide) {

@@ -32,13 +32,14 @@ const (
 type publicSide struct {
 	w *world
 
-	mu         sync.Mutex
-	faults     map[string]publicFault // by node
-	nullRouted bool                   // the floating IP
-	apiDown    bool
-	noClients  bool
-	arrivals   uint64                        // of clients
-	sent       map[[2]string][]time.Duration // when a node has probed an address
+	mu          sync.Mutex
+	faults      map[string]publicFault // by node
+	nullRouted  bool                   // the floating IP
+	apiDown     bool
+	noClients   bool
+	linkChanged map[string]func()             // by node
+	arrivals    uint64                        // of clients
+	sent        map[[2]string][]time.Duration // when a node has probed an address
 }
 
 // threeWithPublicSide is three balancers of equal priority that watch the client path. lb1 has the address, and lb3 is
@@ -46,7 +47,7 @@ type publicSide struct {
 func threeWithPublicSide(t *testing.T, prepare func(*publicSide), body func(t *testing.T, w *world, p *publicSide)) {
 	t.Helper()
 	bubble(t, func(t *testing.T, w *world) {
-		p := &publicSide{w: w, faults: map[string]publicFault{}, sent: map[[2]string][]time.Duration{}}
+		p := &publicSide{w: w, linkChanged: map[string]func(){}, faults: map[string]publicFault{}, sent: map[[2]string][]time.Duration{}}
 		if prepare != nil {
 			prepare(p)
 		}
@@ -63,6 +64,7 @@ func threeWithPublicSide(t *testing.T, prepare func(*publicSide), body func(t *t
 func (p *publicSide) optionsOf(name string) *outside.Options {
 	return &outside.Options{
 		Network: publicNetwork{p, name}, Settings: outside.Settings{Enabled: true},
+		WatchLinks: func(_ context.Context, changed func()) { p.change(func() { p.linkChanged[name] = changed }) },
 		Locate: func(context.Context) outside.Location {
 			return outside.Location{LocalAddrs: map[netip.Addr]netip.Addr{testIP: testAnchor}, API: []netip.AddrPort{testAPI}}
 		},

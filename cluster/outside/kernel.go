@@ -130,3 +130,13 @@ func (h *kernelHistory) faultToReport(ip netip.Addr, now time.Time) (f fsm.Kerne
 	f = fsm.KernelFault{IP: ip, Cause: h.cause, Lasting: lasting, ByTraffic: h.cause == h.wrongRoute}
 	return f, h.cause != "" && now.Sub(h.lastSeen) <= recoveryTime
 }
+
+// findFaultDeadline returns when a fault that has just begun becomes lasting, or the zero time if there is no such fault.
+func (w *Watcher) findFaultDeadline() (deadline time.Time) {
+	for _, ip := range w.addresses {
+		if h := w.kernel[ip]; h != nil && !h.since.IsZero() && h.lastSeen.Sub(h.since) < fsm.ReturnTime {
+			deadline = fsm.Earliest(deadline, h.since.Add(fsm.ReturnTime))
+		}
+	}
+	return deadline
+}

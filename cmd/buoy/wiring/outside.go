@@ -12,6 +12,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/internal/network"
 )
 
 // HasOutside reports whether clients can come from outside at all. If the members talk over loopback, as in `buoy demo`,
@@ -19,8 +20,8 @@ import (
 func HasOutside(c *config.Config) bool { return !c.Node.Advertise.Addr().IsLoopback() }
 
 // OutsideOptions returns the options for probing over network whether clients reach the balancers.
-func OutsideOptions(c *config.Config, network outside.Network) *outside.Options {
-	o := &outside.Options{Network: network, Settings: OutsideSettings(c)}
+func OutsideOptions(c *config.Config, n outside.Network) *outside.Options {
+	o := &outside.Options{Network: n, Settings: OutsideSettings(c)}
 	switch {
 	case c.Provider.Layer2 != nil:
 		o.Carrying = outside.CarriedByBuoy
@@ -28,6 +29,7 @@ func OutsideOptions(c *config.Config, network outside.Network) *outside.Options 
 		o.Carrying = outside.CarriedByProgram
 	}
 	if c.Node.Role != config.RoleWitness {
+		o.WatchLinks = network.WatchLinks
 		o.Locate = (&locator{cfg: *c}).findLocation
 		o.ReadPublicAddress = findPublicAddressReader(c.Provider)
 	}

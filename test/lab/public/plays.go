@@ -10,6 +10,7 @@ import (
 
 // How soon clients must be served again, besides the cloud's time, by who sees the fault.
 const (
+	byLink       = 2500*time.Millisecond + requestInterval
 	byKernel     = 5 * time.Second
 	byNeighbours = 9 * time.Second
 	byAPI        = 19 * time.Second
@@ -69,7 +70,7 @@ func Plays() []Play { return slices.Concat(comparedPlays(), variants(), controls
 // comparedPlays are the rows of the table in docs/benchmarks.md.
 func comparedPlays() []Play {
 	plays := []Play{
-		{Key: "link", Title: "link down", networks: all, moves: 1, within: byKernel, fault: func(s *site) { s.run(s.lb(1), "ip link set pub down") }},
+		{Key: "link", Title: "link down", networks: all, moves: 1, within: byLink, fault: func(s *site) { s.run(s.lb(1), "ip link set pub down") }},
 		{Key: "cable", Title: "cable pulled, carrier stays", networks: all, moves: 1, within: byNeighbours, fault: pullHoldersCable, short: lab.Hetzner},
 		{
 			Key: "route", Title: "default route lost", networks: all, moves: 1, within: byKernel, short: lab.Layer2,
