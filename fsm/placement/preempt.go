@@ -45,7 +45,7 @@ func (r challengeResult) delayedBy(w wait) challengeResult {
 func (p *placer) challengeHolder(a Address, holder, c Candidate) challengeResult {
 	if r, helps := p.rescue(a, holder, c); helps {
 		r.rescues = true
-		return r
+		return r //lab:rescue
 	}
 	r := challengeResult{outranks: p.outranksHolder(c, holder), due: p.now}
 	r.why = fsm.Reason{Member: c.displayName(), Rank: c.effectivePriority(), Over: holder.effectivePriority()}

@@ -100,9 +100,9 @@ func (w *walk) run() {
 	w.note("%v", w.shape)
 	for range bursts {
 		w.burst()
-		if served := w.judge.watchCalm(); !served || w.random.IntN(3) == 0 {
+		if served := w.judge.watchCalm(w.disturb); !served || w.random.IntN(3) == 0 {
 			w.repairAll()
-			w.judge.watchCalm()
+			w.judge.watchCalm(w.disturb)
 		}
 	}
 }
@@ -125,6 +125,19 @@ func (w *walk) burst() {
 			w.repair(m)
 		}
 	}
+}
+
+// disturb causes an election or restarts a daemon. Neither may prolong a wait.
+func (w *walk) disturb() {
+	m := pick(w.random, w.members())
+	if w.random.IntN(2) == 0 {
+		w.note("election during the wait: %v", m)
+		w.elect(m)
+	} else {
+		w.note("restart during the wait: %v", m)
+		w.restart(m)
+	}
+	w.site.run(5 * time.Second) // Until the member is back, the judge may find no rescuer.
 }
 
 // members returns the founders and, while it runs, the spare machine.

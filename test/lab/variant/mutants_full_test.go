@@ -5,6 +5,7 @@ package variant
 import (
 	"bytes"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -22,16 +23,27 @@ func TestSimHistoriesCatchWalkMutants(t *testing.T) {
 	}
 }
 
-// wantCaught runs a test of the package pkg with the changes of v, and wants it to fail.
-func wantCaught(t *testing.T, v Variant, pkg, test string) {
+func TestSimJudgeCatchesSlowRescues(t *testing.T) {
+	t.Setenv("BUOY_SEED", "1")
+	t.Setenv("BUOY_SIM", "6")
+	out := wantCaught(t, SlowRescueMutant(), "./test/walk", "TestSimAllRules")
+	if !regexp.MustCompile(`unserved after .*no long wait is allowed.*must last for 3m0s`).Match(out) {
+		t.Errorf("the judge has not objected to the wait:\n%s", out)
+	}
+}
+
+// wantCaught runs a test of the package pkg with the changes of v, and wants it to fail. It returns the test's output.
+func wantCaught(t *testing.T, v Variant, pkg, test string) []byte {
 	t.Helper()
 	overlay, err := Apply(t.Context(), v, root, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-vet=off", "-overlay", overlay, "-run", test, pkg)
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-vet=off", "-tags=full", "-overlay", overlay, "-run", test, pkg)
 	cmd.Dir = root
-	if out, _ := cmd.CombinedOutput(); !bytes.Contains(out, []byte("--- FAIL: "+test)) {
+	out, _ := cmd.CombinedOutput()
+	if !bytes.Contains(out, []byte("--- FAIL: "+test)) {
 		t.Errorf("%s was not caught:\n%s", v.Name, out)
 	}
+	return out
 }

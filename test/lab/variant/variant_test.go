@@ -14,7 +14,7 @@ const root = "../../.."
 // TestEveryVariantFitsTheSource builds nothing, so a mutant that no longer applies shows at once.
 func TestEveryVariantFitsTheSource(t *testing.T) {
 	names, used := map[string]bool{}, map[string]bool{}
-	for _, v := range slices.Concat(Mutants(), ReachMutants(), WalkMutants(), []Variant{SteppedClock(), Next()}) {
+	for _, v := range slices.Concat(Mutants(), ReachMutants(), WalkMutants(), []Variant{SlowRescueMutant(), SteppedClock(), Next()}) {
 		if names[v.Name] || v.Name == "" || v.Breaks == "" || v.Scene == "" {
 			t.Errorf("incomplete, or its name is taken: %+v", v)
 		}
