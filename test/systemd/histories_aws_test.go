@@ -127,7 +127,7 @@ func (s *scene) startPublicCustomer() {
 // wantNoWrite wants no write after the first n for a while.
 func (s *scene) wantNoWrite(region *awstest.Server, n int) {
 	s.t.Helper()
-	s.watchAddress(func() bool { return len(region.Writes()) > n })
+	s.watchAddress(timeToFind, func() bool { return len(region.Writes()) > n })
 }
 
 // wantOneMove wants the writes after the first n to have one target.

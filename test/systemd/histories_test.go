@@ -54,9 +54,9 @@ func TestHistoryBlipAtTheHolder(t *testing.T) {
 func TestHistoryOldSilenceThenNoServers(t *testing.T) {
 	h := beginHistory(t, 100, 100, 100)
 	h.lb3.run("buoy drain")
-	run(t, "nft", formatFaults("input ip saddr "+anchor.String()+" drop", "output ip daddr "+anchor.String()+" drop"))
+	h.beginNullRoute()
 	h.lb1.until("the null route moves the address", "buoy history --json", "does not answer at the holder")
-	run(t, "nft", "delete table inet fault")
+	h.endNullRoute()
 	h.served("lb2")
 	h.lb2.suffer(lostServers)
 	h.served("lb1")
@@ -149,17 +149,25 @@ func beginHistory(t *testing.T, priorities ...int) *history {
 	return h
 }
 
-// stays wants no move for a while.
-func (h *history) stays() {
-	h.t.Helper()
-	holder := h.cloud.Holder(floatingIP)
-	h.watchAddress(func() bool { return h.cloud.Holder(floatingIP) != holder })
+func (h *history) beginNullRoute() {
+	run(h.t, "nft", formatFaults("input ip saddr "+anchor.String()+" drop", "output ip daddr "+anchor.String()+" drop"))
 }
 
-// watchAddress wants hasMoved to stay false for longer than any fault takes to be found.
-func (s *scene) watchAddress(hasMoved func() bool) {
+func (h *history) endNullRoute() { run(h.t, "nft", "delete table inet fault") }
+
+// timeToFind is longer than any fault takes to be found.
+const timeToFind = 20 * time.Second
+
+// stays wants no move for timeToFind.
+func (h *history) stays() {
+	h.t.Helper()
+	h.staysFor(timeToFind)
+}
+
+// watchAddress wants hasMoved to stay false for the time d.
+func (s *scene) watchAddress(d time.Duration, hasMoved func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		if hasMoved() {
 			s.t.Fatalf("the address has moved:\n%s", s.machines[1].try("buoy history"))
 		}
@@ -169,7 +177,7 @@ func (s *scene) watchAddress(hasMoved func() bool) {
 // wantMoves wants the history to have n moves after the first claim.
 func (h *history) wantMoves(n int) {
 	h.t.Helper()
-	h.lb2.until("the moves", `echo "<$(buoy history --json | grep -c '"to":')>"; buoy history`, fmt.Sprintf("<%d>", n+1))
+	h.machines[1].until("the moves", `echo "<$(buoy history --json | grep -c '"to":')>"; buoy history`, fmt.Sprintf("<%d>", n+1))
 }
 
 // awaitWait returns the status on m as soon as it says that the address waits for the reason code.
