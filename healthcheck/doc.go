@@ -23,7 +23,7 @@
 //   - [HAProxy]: the end of the process as an event (pidfd), `show info` on the statistics socket, and
 //     the monitor-uri of the real frontend. It follows reloads in every start mode. If the socket is missing, forbidden or
 //     refuses connections, HAProxy serves as long as its process lives and listens. It hangs after Fall timeouts,
-//     unless it uses processor time, or only the connection to the monitor URL is lost for a moment.
+//     unless it uses processor time, or only the connection to the monitor URL is lost or refused for a moment.
 //   - [Process]: a process with a given name, or from a PID file, exists (pidfd).
 //   - [HTTP], [TCP]: a request is answered, a connection is accepted.
 //   - [Command]: the exit status of a program, by keepalived's rules.
