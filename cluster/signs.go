@@ -63,13 +63,10 @@ func estimateFaultStart(r fsm.Report, now time.Time) time.Time {
 
 // trackSince returns since when a condition holds. since is the previous result, and began counts if the condition is new.
 func trackSince(since time.Time, holds bool, began time.Time) time.Time {
-	switch {
-	case !holds:
+	if !holds {
 		return time.Time{}
-	case since.IsZero():
-		return began
 	}
-	return since
+	return cmp.Or(since, began)
 }
 
 // seemsUnreached reports whether anything suggests that the clients of a do not reach its holder.

@@ -3,7 +3,6 @@ package healthcheck
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -26,9 +25,9 @@ const (
 
 // lateness is what a check remembers of the answers that it has not got in time.
 type lateness struct {
-	unconnectedSince time.Time // since when the statistics socket answers, and the monitor URL gets no connection
-	lateSince        time.Time // since when answers are late, or when the last patient request was answered
-	patient          *patientRequest
+	unconnectedSince time.Time    // since when the statistics socket answers, and the monitor URL gets no connection
+	lateSince        time.Time    // since when answers are late, or when the last patient request was answered
+	patient          *task[error] // the last request of askPatiently
 
 	// The last series of hard timeouts: its process, its length, and its end.
 	pausedPID         int
@@ -75,50 +74,24 @@ func (h *HAProxy) hasBeenBusy(start checkStart) bool {
 	return start.used > 0 && (h.localWorker.ProcessorTime()-start.used).Seconds() >= minBusyShare*time.Since(start.at).Seconds()
 }
 
-// patientRequest is a request to the statistics socket that outlasts the check. Its goroutine closes done.
-type patientRequest struct {
-	cancel   context.CancelFunc
-	done     chan struct{}
-	answered atomic.Bool
-}
-
 // askPatiently keeps one request to the statistics socket under way. Each answer, however late, gives HAProxy overloadTime again.
 // Close ends the request.
 func (h *HAProxy) askPatiently(ctx context.Context) {
 	l := &h.late
-	if p := l.patient; p != nil {
-		select {
-		case <-p.done:
-		default:
-			return
-		}
-		if p.answered.Load() {
-			l.lateSince = time.Now()
-		}
+	if l.patient != nil && !isClosed(l.patient.done) {
+		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), overloadTime)
-	p := &patientRequest{cancel: cancel, done: make(chan struct{})}
-	l.patient = p
-	go func() {
-		defer close(p.done)
-		defer cancel()
+	if l.patient != nil && l.patient.result == nil {
+		l.lateSince = time.Now()
+	}
+	l.patient = startTask(ctx, overloadTime, func(ctx context.Context) error {
 		for { // The queue of the socket may be full.
 			_, err := queryInfo(ctx, h.socket, showInfo)
-			p.answered.Store(err == nil)
 			if classifyError(err) != silent || clock.Sleep(ctx, confirmDelay) != nil {
-				return
+				return err
 			}
 		}
-	}()
-}
-
-// close ends the patient request.
-func (l *lateness) close() {
-	if l.patient != nil {
-		l.patient.cancel()
-		<-l.patient.done
-		l.patient = nil
-	}
+	})
 }
 
 // mentionPause returns r. If the same process has recently answered again after a hang, the output says how to tolerate that.

@@ -17,6 +17,8 @@ const (
 	tableTimeout = 10 * time.Second
 	// tableWait is how long a check waits for a reading. A slower reading continues, and causes another check when it ends.
 	tableWait = 20 * time.Millisecond
+	// askTimeout bounds the balancer's requests to itself.
+	askTimeout = 3 * time.Second
 	// overdueAfter is how long readings may fail or take before the table counts as out of date.
 	overdueAfter = 2 * time.Second
 )
@@ -40,10 +42,10 @@ type tableReader struct {
 	ports   portHistory
 	pid     int // the process that the history describes
 
-	asking       *asking   // the requests in progress; nil if there are none
-	running      *reading  // the reading in progress; nil if there is none
-	waitingSince time.Time // when the first reading began that has not succeeded yet; zero if there is none
-	retryAt      time.Time // the earliest time for the next reading after a failure
+	asking       *task[int] // the requests in progress; nil if there are none
+	running      *reading   // the reading in progress; nil if there is none
+	waitingSince time.Time  // when the first reading began that has not succeeded yet; zero if there is none
+	retryAt      time.Time  // the earliest time for the next reading after a failure
 
 	// These fields are computed from the last reading.
 	servers proxies.Servers
@@ -141,12 +143,7 @@ func (r *reading) await(ctx context.Context) bool {
 			r.late.Store(true)
 		}
 	}
-	select {
-	case <-r.done:
-		return true
-	default:
-		return false
-	}
+	return isClosed(r.done)
 }
 
 // finishReading stores the result of the reading that has ended.
@@ -173,6 +170,17 @@ func (t *tableReader) finishReading(ctx context.Context) {
 	t.service.Backends = append(t.service.Backends, t.ports.toBackends(r.at)...)
 }
 
+// askSite notes the result of the last requests of the balancer to itself, and starts new ones if the history wants them.
+func (t *tableReader) askSite(ctx context.Context, site Site) {
+	if t.asking != nil && isClosed(t.asking.done) {
+		t.history.NoteRequests(t.asking.result, time.Now())
+		t.asking = nil
+	}
+	if t.asking == nil && site.Ask != nil && t.history.WantsRequests(site.IsStandby, time.Now()) {
+		t.asking = startTask(ctx, askTimeout, site.Ask)
+	}
+}
+
 // noteWaiting notes that the table is wanted, and has not come yet.
 func (t *tableReader) noteWaiting(now time.Time) { t.waitingSince = fsm.Earliest(t.waitingSince, now) }
 
@@ -183,11 +191,8 @@ func (t *tableReader) isOverdue(now time.Time) bool {
 
 // close ends a reading and requests that are running.
 func (t *tableReader) close() {
-	if t.asking != nil {
-		t.asking.cancel()
-		<-t.asking.done
-		t.asking = nil
-	}
+	t.asking.stop()
+	t.asking = nil
 	if t.running != nil {
 		t.running.cancel()
 		<-t.running.done

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/buoy-lb/buoy/internal/network"
 )
 
 const (
@@ -96,8 +98,10 @@ func (d *dialer) resolve(ctx context.Context, hostPort string) lookupResult {
 		return lookupResult{err: &net.OpError{Op: "dial", Net: "tcp", Err: err}}
 	}
 	var addresses []string
-	for _, ip := range alternateFamilies(ips) {
-		addresses = append(addresses, net.JoinHostPort(ip.String(), port))
+	// The families take turns, so that one without a working route costs only one raceDelay.
+	isOfFirstFamily := func(ip netip.Addr) bool { return ip.Unmap().Is4() == ips[0].Unmap().Is4() }
+	for _, ip := range network.AlternateFamilies(ips, isOfFirstFamily) {
+		addresses = append(addresses, net.JoinHostPort(ip.Unmap().String(), port))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -105,26 +109,6 @@ func (d *dialer) resolve(ctx context.Context, hostPort string) lookupResult {
 	d.resolved[hostPort] = addresses
 	maps.DeleteFunc(d.failedAt, func(address string, _ time.Time) bool { return !slices.Contains(addresses, address) })
 	return lookupResult{addresses: slices.Clone(addresses)}
-}
-
-// alternateFamilies returns IPv4 and IPv6 addresses by turns, so that a family without a working route costs only one raceDelay.
-func alternateFamilies(ips []netip.Addr) (mixed []netip.Addr) {
-	var first, second []netip.Addr
-	for _, ip := range ips {
-		if ip.Unmap().Is4() == ips[0].Unmap().Is4() {
-			first = append(first, ip.Unmap())
-		} else {
-			second = append(second, ip.Unmap())
-		}
-	}
-	for i := range ips {
-		for _, family := range [][]netip.Addr{first, second} {
-			if i < len(family) {
-				mixed = append(mixed, family[i])
-			}
-		}
-	}
-	return mixed
 }
 
 // listWorkingAddresses returns the addresses of the last lookup that have not failed within failureMemory.

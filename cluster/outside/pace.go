@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/network"
 )
 
 // This file chooses the probes of other balancers. At rest they are rare, because firewalls ban sources that connect often. They
@@ -28,7 +29,8 @@ func (w *Watcher) chooseMemberProbes(now time.Time) (due []target) {
 func (w *Watcher) chooseProbesOf(p *peer, failing []target, now time.Time) (due []target) {
 	spent := w.budget.countSpent(p.id, now)
 	var others []target
-	for _, t := range alternateFamilies(p.targets) {
+	// The families take turns, so that both are soon tried after a start.
+	for _, t := range network.AlternateFamilies(p.targets, func(t target) bool { return t.ip.Is4() }) {
 		switch {
 		case !t.isConfirming():
 			others = append(others, t)
@@ -51,22 +53,6 @@ func (w *Watcher) chooseProbesOf(p *peer, failing []target, now time.Time) (due 
 		}
 	}
 	return due
-}
-
-// alternateFamilies returns the targets of IPv4 and IPv6 by turns, so that both families are soon tried after a start.
-func alternateFamilies(targets []target) (mixed []target) {
-	byFamily := map[bool][]target{}
-	for _, t := range targets {
-		byFamily[t.ip.Is4()] = append(byFamily[t.ip.Is4()], t)
-	}
-	for i := range targets {
-		for _, family := range [][]target{byFamily[true], byFamily[false]} {
-			if i < len(family) {
-				mixed = append(mixed, family[i])
-			}
-		}
-	}
-	return mixed
 }
 
 // findLimit returns below how many recent SYNs the balancer p may get a probe of t; 0 if it is to get none.

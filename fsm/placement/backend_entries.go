@@ -19,7 +19,7 @@ func (p *placer) backendEntries() (entries []fsm.Command) {
 	}
 	for _, c := range p.Members {
 		remaining := p.remainingExcuse(c)
-		if !includesFailure(remaining, c.Excuse.Failure) {
+		if remaining != c.Excuse.Failure {
 			entries = append(entries, fsm.Command{Excuse: &fsm.Excuse{Member: c.Member.ID, Failure: remaining, At: c.Excuse.At}})
 		}
 	}

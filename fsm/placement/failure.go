@@ -36,14 +36,6 @@ func mergedWith(f fsm.Failure, other fsm.Failure) fsm.Failure {
 	}
 }
 
-// includesFailure reports whether f has all backends of other, and is Lowered if other is.
-func includesFailure(f fsm.Failure, other fsm.Failure) bool {
-	if other.Lowered && !f.Lowered {
-		return false
-	}
-	return !slices.ContainsFunc(other.Names(), func(name string) bool { return !hasBackend(f, name) })
-}
-
 // appearsAt reports whether a balancer with the Service s has this failure.
 func appearsAt(f fsm.Failure, s *fsm.Service) bool {
 	if s == nil {

@@ -59,7 +59,7 @@ func (e *reachEvaluator) currentProofs(holder Candidate) []fsm.Proof {
 	}
 	ports := holder.outsideReport().Ports
 	if holder.watchesOutside() && len(ports) == 0 { // Its daemon has just started.
-		proofs = e.loggedProofs()
+		proofs = slices.Clone(e.proofs)
 	}
 	for _, port := range ports {
 		update(fsm.ProbeFloatingIP, port)
@@ -98,14 +98,9 @@ func (e *reachEvaluator) evaluateProbe(holder Candidate, kind fsm.ProbeKind, por
 	return p, true
 }
 
-// loggedProofs returns copies of the logged proofs of the address.
-func (e *reachEvaluator) loggedProofs() []fsm.Proof {
-	return slices.Clone(e.proofs)
-}
-
-// proofsWithLostCleared returns loggedProofs with Lost set to false.
+// proofsWithLostCleared returns copies of the logged proofs of the address, with Lost set to false.
 func (e *reachEvaluator) proofsWithLostCleared() []fsm.Proof {
-	proofs := e.loggedProofs()
+	proofs := slices.Clone(e.proofs)
 	for i := range proofs {
 		proofs[i].Lost = false
 	}

@@ -22,6 +22,7 @@ func LoggedAddress(s fsm.State, ip netip.Addr, spread bool, now time.Time) Addre
 			a.Refused[r.Member] = now.Add(remaining)
 		}
 	}
+	a.Trials, a.CutOffAt, a.SilentAt = map[fsm.Symptom]fsm.Transition{}, map[string]time.Time{}, map[string]time.Time{}
 	for _, t := range s.MovesSinceTransfer() {
 		if t.IP == ip {
 			a.noteMove(t, now)
@@ -35,21 +36,12 @@ func (a *Address) noteMove(t fsm.Transition, now time.Time) {
 	delete(a.CutOffAt, t.To)
 	delete(a.SilentAt, t.To)
 	if t.Code.IsReachabilityFault() && !t.FromHasLeft {
-		a.CutOffAt = withEntry(a.CutOffAt, t.From, now.Add(-t.Age(now)))
+		a.CutOffAt[t.From] = now.Add(-t.Age(now))
 	}
 	if t.Code == fsm.ReasonAddressSilent && !t.FromHasLeft {
-		a.SilentAt = withEntry(a.SilentAt, t.From, now.Add(-t.Age(now)))
+		a.SilentAt[t.From] = now.Add(-t.Age(now))
 	}
 	if t.Failure != (fsm.Failure{}) {
-		a.Trials = withEntry(a.Trials, t.Failure.Symptom, t)
+		a.Trials[t.Failure.Symptom] = t
 	}
-}
-
-// withEntry returns m with this entry. m may be nil.
-func withEntry[K comparable, V any](m map[K]V, key K, value V) map[K]V {
-	if m == nil {
-		m = map[K]V{}
-	}
-	m[key] = value
-	return m
 }

@@ -86,7 +86,7 @@ func (e *reachEvaluator) evaluate() Reach {
 	case isProbed(holder):
 		e.evaluateHolder(&r, holder)
 	default: // The proofs stay as they are, because a restart does not show that probes work again.
-		r.Proofs = e.loggedProofs()
+		r.Proofs = slices.Clone(e.proofs)
 		r.CutOff = e.lastingKernelFault(holder)
 		r.Unanswered = slices.ContainsFunc(r.Proofs, func(p fsm.Proof) bool { return p.Lost })
 	}

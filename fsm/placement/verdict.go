@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -121,10 +122,7 @@ func (p *placer) addStalls(v *Verdict, a Address, holder Candidate) {
 // worksAtAnyMember reports whether the backend or port with this name works at any member.
 func (p *placer) worksAtAnyMember(name string) bool {
 	return slices.ContainsFunc(p.Members, func(c Candidate) bool {
-		if c.reportedService() == nil {
-			return false
-		}
-		b, _ := c.reportedService().FindBackend(name)
+		b, _ := cmp.Or(c.reportedService(), &fsm.Service{}).FindBackend(name)
 		return b.State == fsm.BackendWorks
 	})
 }

@@ -23,13 +23,12 @@ func (p *placer) backendsInDemand(s *fsm.Service) []fsm.Backend {
 }
 
 func (p *placer) listBackendsInDemand(s *fsm.Service) (used []fsm.Backend) {
-	total := 1
 	for _, u := range p.Demand.Backends {
 		b, _ := s.FindBackend(u.Name)
 		b.Size = max(b.Size, u.Size, 1)
-		total += b.Size
 		used = append(used, b)
 	}
+	total := 1 + totalSize(used)
 	for _, listed := range s.Backends {
 		if listed.Port {
 			b, _ := s.FindBackend(listed.Name)
@@ -161,9 +160,7 @@ func (p *placer) computeShortfall(here, there *fsm.Service) int {
 	case there.Dead:
 		return math.MaxInt
 	}
-	if here == nil {
-		here = &fsm.Service{}
-	}
+	here = cmp.Or(here, &fsm.Service{})
 	size := 0
 	for _, b := range p.backendsInDemand(here) {
 		other, listed := there.FindBackend(b.Name)

@@ -27,3 +27,19 @@ func IsOwn(ip netip.Addr) bool {
 	own, err := Addresses()
 	return err != nil || slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Addr() == ip })
 }
+
+// AlternateFamilies returns the items of the two address families by turns. isFirst reports whether an item is of the family that begins.
+func AlternateFamilies[T any](items []T, isFirst func(T) bool) (mixed []T) {
+	byFamily := map[bool][]T{}
+	for _, item := range items {
+		byFamily[isFirst(item)] = append(byFamily[isFirst(item)], item)
+	}
+	for i := range items {
+		for _, family := range [][]T{byFamily[true], byFamily[false]} {
+			if i < len(family) {
+				mixed = append(mixed, family[i])
+			}
+		}
+	}
+	return mixed
+}
