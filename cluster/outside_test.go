@@ -47,7 +47,8 @@ func TestLostLinkMovesTheAddressOnTime(t *testing.T) {
 			time.Sleep(phase)
 			writes, began := len(w.cloud.writes()), time.Since(w.start)
 			p.set("lb1", noRoute)
-			p.change(func() { p.linkChanged["lb1"]() })
+			changed, _ := p.linkChanged.Load("lb1")
+			changed.(func())()
 			w.settles("lb3", 5*time.Second)
 			if took := w.cloud.writes()[writes].at - began; took < 2*time.Second || took > 2500*time.Millisecond {
 				t.Errorf("at the phase %v, the cloud was asked after %v", phase, took)

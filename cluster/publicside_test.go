@@ -37,7 +37,7 @@ type publicSide struct {
 	nullRouted  bool                   // the floating IP
 	apiDown     bool
 	noClients   bool
-	linkChanged map[string]func()             // by node
+	linkChanged sync.Map                      // the func() that tells a node of a change, by its name
 	arrivals    uint64                        // of clients
 	sent        map[[2]string][]time.Duration // when a node has probed an address
 }
@@ -47,7 +47,7 @@ type publicSide struct {
 func threeWithPublicSide(t *testing.T, prepare func(*publicSide), body func(t *testing.T, w *world, p *publicSide)) {
 	t.Helper()
 	bubble(t, func(t *testing.T, w *world) {
-		p := &publicSide{w: w, linkChanged: map[string]func(){}, faults: map[string]publicFault{}, sent: map[[2]string][]time.Duration{}}
+		p := &publicSide{w: w, faults: map[string]publicFault{}, sent: map[[2]string][]time.Duration{}}
 		if prepare != nil {
 			prepare(p)
 		}
@@ -64,7 +64,7 @@ func threeWithPublicSide(t *testing.T, prepare func(*publicSide), body func(t *t
 func (p *publicSide) optionsOf(name string) *outside.Options {
 	return &outside.Options{
 		Network: publicNetwork{p, name}, Settings: outside.Settings{Enabled: true},
-		WatchLinks: func(_ context.Context, changed func()) { p.change(func() { p.linkChanged[name] = changed }) },
+		WatchLinks: func(_ context.Context, changed func()) { p.linkChanged.Store(name, changed) },
 		Locate: func(context.Context) outside.Location {
 			return outside.Location{LocalAddrs: map[netip.Addr]netip.Addr{testIP: testAnchor}, API: []netip.AddrPort{testAPI}}
 		},

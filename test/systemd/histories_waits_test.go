@@ -109,7 +109,7 @@ func TestHistoryPoolsFillMaxconn(t *testing.T) {
 		time.Sleep(400 * time.Millisecond) // The pools fill up steadily.
 	}
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
-		if lb1.readStatus().Health == view.HealthDegraded {
+		if lb1.currentStatus().Health == view.HealthDegraded {
 			t.Fatal(lb1.try("buoy status"))
 		}
 	}
@@ -129,7 +129,7 @@ func TestHistoryReloadFindsAPortTaken(t *testing.T) {
 	h.wantMoves(0)
 }
 
-func (m *machine) readStatus() view.Status {
+func (m *machine) currentStatus() view.Status {
 	m.t.Helper()
 	return m.awaitStatus("any status", func(view.Status) bool { return true })
 }
@@ -151,7 +151,7 @@ func (h *history) failsOver(fault func(*machine), allowed fsm.Code) *machine {
 	former, began := h.holder(), time.Now()
 	fault(former)
 	testutil.Eventually(h.t, "a failover", func() bool {
-		if w := former.readStatus().Addresses[0].Wait; w != nil && w.Until != nil && h.holder() == former {
+		if w := former.currentStatus().Addresses[0].Wait; w != nil && w.Until != nil && h.holder() == former {
 			if w.Code != allowed || time.Until(*w.Until) > 31*time.Second {
 				h.t.Fatalf("the address waits:\n%s", former.try("buoy status"))
 			}

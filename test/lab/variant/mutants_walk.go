@@ -25,5 +25,8 @@ func WalkMutants() []Variant {
 func SlowRescueMutant() Variant {
 	const delayed = `r.delayedBy(p.awaitDoubt(a, p.currentDoubt(a, holder, map[bool]fsm.Symptom{true: fsm.SymptomSilence}[a.Reach.MoveMayHelp]), ` +
 		`poorTarget(c, 3*time.Minute)))`
-	return Variant{Name: "slow-rescue", Breaks: "Every rescue waits for three minutes.", Edits: []Edit{{At: "rescue", New: delayed}}}
+	return Variant{
+		Name: "slow-rescue", Breaks: "Every rescue waits for three minutes.", Scene: "random walks",
+		Edits: []Edit{{At: "rescue", New: delayed}},
+	}
 }
