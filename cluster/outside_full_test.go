@@ -60,7 +60,8 @@ func walkPublicSide(t *testing.T, w *world, p *publicSide, chance *rand.Rand) {
 		unproven = ((unproven || moves > 0) && reachable < 2) || (unproven && !p.serves())
 		// A single balancer that works needs the API to show that the fault is not its own.
 		canKnow := !unproven && (reachable > 1 || (reachable == 1 && !p.apiDown))
-		movedInVain := (served && moves > 0) || moves > 1
+		// If clients reach no balancer, a trial that fails is followed by a second one after 30 s.
+		movedInVain := (served && moves > 0) || (reachable > 0 && moves > 1) || moves > 2
 		if movedInVain || (red && p.serves()) || (canKnow && !p.serves()) {
 			t.Fatalf("faults %v, API down %v: %d moves to %s, served before %v and now %v; problems: %+v",
 				faults, p.apiDown, moves, w.cloud.holder(), served, p.serves(), w.leader().Status().Problems)
