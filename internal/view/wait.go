@@ -90,8 +90,8 @@ func (s Status) dampedFinding(m Member) Finding {
 }
 
 // isAtRest reports whether the address is at its holder, and is neither moving nor waiting to move.
-func (a Address) isAtRest() bool {
-	return a.State == AddressClaimed && a.Moving == nil && (a.Wait == nil || a.Wait.Until == nil)
+func (ip Address) isAtRest() bool {
+	return ip.State == AddressClaimed && ip.Moving == nil && (ip.Wait == nil || ip.Wait.Until == nil)
 }
 
 // stallFindings returns a warning for each holder whose balancer stalls.
