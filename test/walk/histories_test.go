@@ -194,7 +194,8 @@ var guards = []history{
 	{"the next holder is closed too", everywhere(threeRanked), func(s *site) {
 		s.lb(1).setPublic(firewallShut)
 		s.wantHolder(s.lb(2), 20*time.Second)
-		s.run(5 * time.Second)
+		// With fewer than five samples of new clients, a busy old connection would speak for lb2.
+		s.run(15 * time.Second)
 		s.lb(2).setPublic(firewallShut) // A rollout reaches the second machine.
 		s.wantHolder(s.lb(3), 50*time.Second)
 	}},
