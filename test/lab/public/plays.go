@@ -121,7 +121,8 @@ func variants() []Play {
 	nextLacks := oneMove("next-address", "HAProxy dies, the next balancer lacks the address", clouds, Setup{}, killHAProxy)
 	nextLacks.prepare, nextLacks.within = func(s *site) { s.check(s.lb(3).LoseAddress()) }, time.Second
 	noRouteIPv6 := oneMove("ipv6-route", "IPv6: default route lost", clouds, Setup{IPv6: true}, func(s *site) { s.run(s.lb(1), "ip -6 route delete default") })
-	noRouteIPv6.within = byKernel
+	// Hetzner locks a server during a move, so the IPv6 address may have to wait for the IPv4 address.
+	noRouteIPv6.within = byKernel + 2*time.Second
 	return []Play{
 		oneMove("port", "one port rejected", clouds, Setup{}, func(s *site) { s.firewall(s.lb(1), "tcp dport 443 reject with tcp reset") }),
 		oneMove("cable-witness", "cable pulled, two balancers and a private witness", clouds, Setup{Witness: true}, pullHoldersCable),
