@@ -128,5 +128,6 @@ func (l *Lab) outage(ctx context.Context, s System, cloud time.Duration, f Fault
 		return report.Trial{}, err
 	}
 	w.Cloud.SetLatency(dotest.Fixed(cloud))
-	return w.tryWithoutRecovery(ctx, f, cloud+benchBound)
+	const moveAfter = 5 * time.Second // The bridge delays a move by this much.
+	return w.tryWithoutRecovery(ctx, f, cloud+benchBound+moveAfter)
 }
