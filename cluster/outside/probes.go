@@ -91,7 +91,7 @@ func (w *Watcher) findPeer(process probedProcess, now time.Time) *peer {
 	return p
 }
 
-// probeMembers probes the targets, which are ports of other members, all at once, and records the outcomes.
+// probeMembers probes ports of other members, all at once, and records the outcomes. It must leave the API's histories to probeAPI.
 func (w *Watcher) probeMembers(ctx context.Context, targets []target, now time.Time) {
 	addresses := make([]netip.AddrPort, len(targets))
 	for i, t := range targets {
@@ -115,7 +115,7 @@ func (w *Watcher) probeMembers(ctx context.Context, targets []target, now time.T
 	}
 	declareSilent(w.targets)
 	for _, t := range w.targets {
-		if anyRecovered && t.history.silent && t.port != 0 { // The same repair may have ended their silence too.
+		if anyRecovered && t.port != 0 && t.history.silent { // The same repair may have ended their silence too.
 			t.history.want(now)
 		}
 	}
