@@ -36,6 +36,12 @@ var kindsOfFalseEvidence = []falseEvidence{
 	{stallEvery: 10 * time.Second, stallTime: 3 * time.Second, overload: true},
 }
 
+// maxMovesForHangs is what repeated hangs of 3 s cost if the only standby lacks a backend: two trials, and the return from each.
+const maxMovesForHangs = 4
+
+// isHang reports whether the stalls are so long that buoy must take them for a fault.
+func (e falseEvidence) isHang() bool { return e.stallTime > 2*time.Second }
+
 func (e falseEvidence) String() string {
 	if e.bans {
 		return fmt.Sprint("bans of ", e.banTime)

@@ -20,6 +20,18 @@ var repeatedFaults = []history{
 		s.wantMoves(0, 30*time.Second)
 		s.wantServed(10 * time.Second)
 	}},
+	{"hangs stop moving the address to a standby that lacks a backend", everywhere(threeRanked), func(s *site) {
+		s.lb(3).setPublic(cablePulled)
+		s.lb(2).setBackends(true, "api")
+		s.run(time.Minute)
+		began := time.Now()
+		s.startFalseEvidence(falseEvidence{stallEvery: 10 * time.Second, stallTime: 3 * time.Second})
+		s.run(long)
+		if moves := s.movesSince(began, s.ips[0]); len(moves) > maxMovesForHangs {
+			s.fail("restless: %v", moves)
+		}
+		s.wantHolder(s.lb(1), time.Second)
+	}},
 	{"a rollout breaks a small site on two of three", only(threeRanked), func(s *site) {
 		breakOnTwoHolders(s, "api")
 		s.wantMoves(0, 2*time.Minute)
