@@ -93,7 +93,7 @@ func (n *Node) Contact() fsm.Contact {
 	member, report := n.self.get()
 	c := fsm.Contact{
 		ID: n.cfg.Member.ID, Name: n.cfg.Member.Name,
-		Cluster: n.cfg.Cluster, ClusterID: n.replica.ClusterID(),
+		Cluster: n.cfg.Cluster, ClusterID: n.replica.ClusterID(), Recovery: n.replica.FSM.Recovery(),
 		Version: n.cfg.Member.Version, Boot: n.boot,
 		RaftState: n.replica.Raft.State().String(), Term: n.replica.Raft.CurrentTerm(),
 		LastIndex: n.replica.Raft.LastIndex(), AppliedIndex: n.replica.Raft.AppliedIndex(),

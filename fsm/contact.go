@@ -13,6 +13,8 @@ type Contact struct {
 	Cluster   string `json:"cluster"`
 	ClusterID string `json:"cluster_id,omitempty"`
 	Version   string `json:"version"`
+	// Recovery is State.Recovery.
+	Recovery Recovery `json:"recovery,omitzero"`
 	// Boot is a random name of the answering process.
 	Boot string `json:"boot"`
 	// RaftState is Follower, Candidate, Leader or Shutdown.

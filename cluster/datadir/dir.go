@@ -149,7 +149,7 @@ func openLocked(path, clusterName, name string) (*Dir, error) {
 		left := cmp.Or(former.ServerID, id.Left)
 		id = newIdentity(clusterName, name)
 		if !former.Absent {
-			id.Left = left
+			id.Left, id.RejoinAt = left, former.RejoinAt
 		}
 		err = writeFirstIdentity(path, id, store, snapshots)
 	}

@@ -33,6 +33,8 @@ type identity struct {
 	Left string `json:"left,omitempty"`
 	// Absent is set in leftFile if the node was removed because it was absent.
 	Absent bool `json:"absent,omitempty"`
+	// RejoinAt is the address of a member of the recovered cluster, if this node has last left its cluster because of that one.
+	RejoinAt string `json:"rejoin_at,omitempty"`
 	// Sum is the checksum of the names and IDs. Older builds leave it empty.
 	Sum string `json:"sum,omitempty"`
 }

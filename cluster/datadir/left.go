@@ -17,8 +17,19 @@ const (
 
 // markLeft makes the next Open archive the state. It changes nothing else, because raft may still be writing.
 func markLeft(path string, id identity, absent bool) error {
-	id.Absent = absent
+	id.Absent, id.RejoinAt = absent, ""
 	return writeJSON(filepath.Join(path, leftFile), id)
+}
+
+// MarkSuperseded is MarkLeft for a node that gives up its cluster because of `buoy recover`. After the next Open, the field RejoinAt
+// has address.
+func (d *Dir) MarkSuperseded(address string) error {
+	if d.path == "" {
+		return d.MarkLeft(false)
+	}
+	id := d.identity
+	id.RejoinAt = address
+	return writeJSON(filepath.Join(d.path, leftFile), id)
 }
 
 // archiveIfLeft archives the state of a node that has left its cluster, and returns the node's former identity. If the node

@@ -18,11 +18,9 @@ import (
 )
 
 const (
-	// recoveryTermIncrease is added to the term, so that the new term exceeds every term of the lost majority.
-	recoveryTermIncrease = 1 << 20
-	probeTimeout         = 3 * time.Second
-	backupPrefix         = "before-recovery-"
-	backupTimeLayout     = "20060102-150405.000"
+	probeTimeout     = 3 * time.Second
+	backupPrefix     = "before-recovery-"
+	backupTimeLayout = "20060102-150405.000"
 )
 
 // Recovery is the result of Recover.
@@ -76,10 +74,22 @@ func Recover(ctx context.Context, d *Dir, address string, probe Probe, mayRecove
 	alone := raft.Configuration{Servers: []raft.Server{
 		{Suffrage: raft.Voter, ID: c.LocalID, Address: raft.ServerAddress(address)},
 	}}
-	if err := raft.RecoverCluster(c, fsm.New(), d.Logs, d.Stable, d.Snapshots, transport, alone); err != nil {
+	if err := raft.RecoverCluster(c, recoveredFSM{fsm.New(), d.ServerID()}, d.Logs, d.Stable, d.Snapshots, transport, alone); err != nil {
 		return r, fmt.Errorf("rewrite the members: %w", err)
 	}
 	return r, nil
+}
+
+// recoveredFSM adds the fsm.Recovery to the snapshot of raft.RecoverCluster. So it is stored in one write with the new list of members.
+type recoveredFSM struct {
+	*fsm.FSM
+	survivor string
+}
+
+// Snapshot is called by raft after it has applied the whole log.
+func (f recoveredFSM) Snapshot() (raft.FSMSnapshot, error) {
+	f.MarkRecovered(f.survivor, time.Now())
+	return f.FSM.Snapshot()
 }
 
 // readMembers returns the members of the cluster with their latest addresses, and the state after the last entry of the log.
@@ -111,7 +121,7 @@ func raiseTerm(d *Dir) error {
 	if err != nil {
 		return err
 	}
-	return d.Stable.SetUint64(keyTerm, term+recoveryTermIncrease)
+	return d.Stable.SetUint64(keyTerm, term+fsm.RecoveryTermIncrease)
 }
 
 // createBackup copies the directory into a new directory inside it, and returns the path of the copy. For a directory in

@@ -45,7 +45,7 @@ func TestRecoverAsksFormerMembers(t *testing.T) {
 	if err != nil || len(left) != 1 || left[0].ID != members.Servers[0].ID {
 		t.Errorf("members %v, error %v", left, err)
 	}
-	if term, err := d.Stable.GetUint64(keyTerm); err != nil || term < 7+recoveryTermIncrease {
+	if term, err := d.Stable.GetUint64(keyTerm); err != nil || term < 7+fsm.RecoveryTermIncrease {
 		t.Errorf("term %d, error %v", term, err)
 	}
 }

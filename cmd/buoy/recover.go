@@ -25,8 +25,9 @@ A member that does not answer may only be cut off. So the command asks the cloud
 address. It is also refused if a lost member has the address and accepts clients there, or moves
 it meanwhile. --force overrides only this refusal.
 
-Former members that still have their data directories would continue as the old cluster.
-Remove those directories before you start their daemons, then run "buoy join" there.`,
+A former member that returns and reaches this cluster gives up the old one, and "buoy status"
+there says how to join again. If most former members return and do not reach this cluster, there
+are two clusters, and both move the address.`,
 		Example: `  sudo systemctl stop buoy
   sudo -u buoy buoy recover
   sudo systemctl start buoy`,
@@ -43,7 +44,7 @@ Remove those directories before you start their daemons, then run "buoy join" th
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "%s is the only member of cluster %s now; start its daemon\n", cfg.Node.ID, cfg.Cluster)
 			if len(r.Former) > 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "remove the data directories of %s before their daemons start again\n", strings.Join(r.Former, ", "))
+				fmt.Fprintf(cmd.OutOrStdout(), "removed %s; if one returns, \"buoy status\" there says how to join again\n", strings.Join(r.Former, ", "))
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "copy of the old state: %s\n", r.Backup)
 			return nil

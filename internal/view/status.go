@@ -66,6 +66,8 @@ type Internal struct {
 	BlockedByHolder bool
 	// HasLeft says that this node has once left a cluster, or was removed from it.
 	HasLeft bool
+	// RejoinAt is the address of a member of the cluster that was recovered without this node; "" if that is not why it has left.
+	RejoinAt string
 	// Others is the view of a member that has a leader, while this node has none; nil if none is known.
 	Others *Status
 	// LostHolders are the members that have an address, and do not answer this node, while it has no leader.

@@ -233,6 +233,8 @@ func (d *doctor) examineCluster(s view.Status, err error, all []examinedMember) 
 		return []Finding{newSkipped(check, "the daemon does not run yet")}
 	case err != nil:
 		return []Finding{newProblemFromError(check, err, "journalctl -u buoy")}
+	case len(s.Members) == 0 && len(s.Problems) > 0 && len(s.Problems[0].Commands) == 1: // The daemon knows which cluster to join.
+		return []Finding{newWarning(check, s.Problems[0].Remedy, "the daemon runs, but is not in a cluster")}
 	case len(s.Members) == 0 && d.Config.BootstrapExpect > 0:
 		return []Finding{newWarning(check, "see what it waits for: buoy status", "the daemon runs, and waits to form a cluster")}
 	case len(s.Members) == 0:
