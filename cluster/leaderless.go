@@ -13,18 +13,18 @@ import (
 // While a cluster has no leader, an operator may run `buoy recover`, or move an address by hand. The log knows of neither, so the next
 // leader reviews both before it acts. The leader after an ordinary election does not, because that would delay a failover.
 
-// noteIfLeaderless sets wasLeaderless if this node has had no leader for longer than an election takes.
-func (l *loop) noteIfLeaderless() {
-	if l.lead == nil && l.Leaderless() > l.Members.MaxLeaderless {
+// updateWasLeaderless sets wasLeaderless if this node has had no leader for longer than an election takes, and clears it when another
+// balancer leads. A witness does not count, because it cannot ask the cloud.
+func (l *loop) updateWasLeaderless() {
+	leader, _ := l.replica.Leader()
+	switch {
+	case l.lead != nil || leader == l.cfg.Member.ID:
+		return // updateReadiness clears it after the review.
+	case l.Leaderless() > l.Members.MaxLeaderless:
 		l.wasLeaderless = true
-	}
-}
-
-// leaveReviewTo clears wasLeaderless, because the member id leads. A witness does not count: it cannot ask the cloud.
-func (l *loop) leaveReviewTo(id string) {
-	role := cmp.Or(l.replica.State().Members[id].Role, l.replica.StoredLog.State.State().Members[id].Role)
-	if role != fsm.RoleWitness {
-		l.wasLeaderless = false
+	case l.wasLeaderless && leader != "":
+		role := cmp.Or(l.replica.State().Members[leader].Role, l.replica.StoredLog.State.State().Members[leader].Role)
+		l.wasLeaderless = role == fsm.RoleWitness
 	}
 }
 
@@ -77,7 +77,7 @@ func (l *loop) adoptManualMoves() {
 		if logged == "" || found == logged || found == r.state.Orders[ip].To {
 			continue // The log explains where the address is.
 		}
-		if r.state.Paused != nil || !l.decide(r).IsEligible(found) || l.loadMemory(ip, r.state).Move.Outdated(instance) {
+		if r.state.Paused != nil || !l.decide(r).IsEligible(found) || l.loadMemory(ip, r.state).Outdated(instance) {
 			continue
 		}
 		move := fsm.Order{

@@ -28,9 +28,11 @@ type recoverySearch struct {
 // isSuperseded reports whether this node has just found a recovered cluster, and so must move no address.
 func (l *loop) isSuperseded() bool { return time.Since(l.recovery.foundAt) < supersededLifetime }
 
-// searchForRecoveryIfDue starts a search if this node has been without a leader, or if something else moves an address.
+// searchForRecoveryIfDue starts a search if this node has been without a leader, or if something else moves an address. A
+// recovered node keeps searching while it is alone, because the operator may have recovered another member too.
 func (l *loop) searchForRecoveryIfDue() {
-	isDue := l.wasLeaderless || l.isSuperseded() || hasRecentDrift(l.published.Load().status)
+	isLoneSurvivor := l.replica.FSM.Recovery().By != "" && len(l.replica.Others()) == 0
+	isDue := l.wasLeaderless || isLoneSurvivor || l.isSuperseded() || hasRecentDrift(l.published.Load().status)
 	if !isDue || l.recovery.searching || l.replica.ClusterID() == "" {
 		return
 	}
