@@ -60,7 +60,10 @@ func (p page) guessUnloggedMoves() (moves []view.Transition) {
 		at = p.history.Faults[i].At
 	}
 	for _, h := range p.LostHolders {
-		if h.HasTakenOver {
+		switch {
+		case h.WasGiven: // That may have been much later.
+			moves = append(moves, view.Transition{At: p.Time, IP: h.IP, To: h.Member})
+		case h.HasTakenOver:
 			moves = append(moves, view.Transition{At: at, IP: h.IP, To: h.Member})
 		}
 	}

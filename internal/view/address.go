@@ -62,6 +62,8 @@ type Address struct {
 	Reach placement.Reach `json:"-"`
 	// Unverifiable says that the provider cannot tell which machine has the address.
 	Unverifiable bool `json:"-"`
+	// FormerMember is the name that Instance had as a member, if the leader has found the address at a member that was removed.
+	FormerMember string `json:"-"`
 	// Error is why the holder could not be confirmed; "" if it was.
 	Error string `json:"-"`
 	// ExternalChanges is how often this leader has recently claimed the address back. It is 0 unless something else moves

@@ -32,6 +32,7 @@ const (
 
 // Codes about the daemon of Finding.Member. In the comments, "it" is that daemon.
 const (
+	NoNetwork         Code = "no_network"         // it reaches neither another member nor the cloud
 	Unanswered        Code = "unanswered"         // it does not answer the others
 	PortClosed        Code = "port_closed"        // it leads, and another member cannot connect to it
 	Ineligible        Code = "ineligible"         // it may not have an address, and its checks do not say why

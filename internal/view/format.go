@@ -167,6 +167,8 @@ func (s Status) Headline() string {
 	switch {
 	case len(s.Members) == 0:
 		return s.Self + " is not in a cluster"
+	case s.hasNoNetwork():
+		return s.Self + " has no network"
 	case isTakenOver:
 		return fmt.Sprintf("%s has taken over %s", takeover.Member, takeover.IP)
 	case s.hasOnlyLostStandby() && s.Raft.Leader == "" && len(s.Addresses) == 1:

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
@@ -116,7 +115,7 @@ func (s Status) adviseOnNoLeader(needed int) remedy.Advice {
 	if own, _ := s.Own(); own.Address != s.Node.Address && isAlone {
 		return advice.Append(" or, if those machines have new addresses like this one, write these into peers in buoy.yaml here, and restart buoy")
 	}
-	return advice.Append("%s", s.adviseOnRecovery())
+	return advice.Append("%s%s", s.adviseOnManualMove(), s.adviseOnRecovery())
 }
 
 // adviceRepairNetwork is the remedy for a node that is cut off from members that serve.
@@ -168,49 +167,15 @@ func (s Status) describeLeaderlessAddresses() (places string, h Health) {
 		if slices.ContainsFunc(s.LostHolders, func(h LostHolder) bool { return h.IP == ip.IP && h.HasTakenOver }) {
 			place = "has been taken over by"
 		}
+		if s.wasMovedByHand(ip) {
+			place = "has been moved, and stays on"
+		}
 		all = append(all, fmt.Sprintf("%s %s %s, which %s,", ip.IP, place, holder.ID, service))
 	}
 	if len(all) == 0 {
 		return "the address stays where it is", HealthDegraded
 	}
 	return strings.Join(all, " "), h
-}
-
-// adviseOnRecovery returns the part of a remedy that says how to recover if the missing members are lost for good. It is empty if a
-// missing member is known to run, because `buoy recover` would refuse.
-func (s Status) adviseOnRecovery() remedy.Advice {
-	runs := func(m Member) bool { return m.Refuses || (m.MayServe() && m.Comparison.HolderServes) }
-	if s.Recovery.Text == "" || slices.ContainsFunc(s.Members, runs) {
-		return remedy.Advice{}
-	}
-	if s.Pair {
-		return remedy.Advise(" or, if %s is gone for good, not just isolated:\n%s", s.PartnerOf(s.Self).ID, s.Recovery)
-	}
-	var survivors []string
-	for _, m := range s.Members {
-		if m.ID != s.Self && m.State != StateUnreachable {
-			survivors = append(survivors, m.ID)
-		}
-	}
-	first := ""
-	if len(survivors) > 0 {
-		first = " stop buoy on " + strings.Join(survivors, " and ") + ", and type here"
-	}
-	return remedy.Advise(" or, if they are gone for good, not just isolated:%s\n%s", first, s.Recovery)
-}
-
-// blameOwnNetwork corrects the advice to start the servers, if this node reaches neither them nor any other member.
-func (s Status) blameOwnNetwork(found []Finding) {
-	own, _ := s.Own()
-	hasNoServer := slices.ContainsFunc(own.Report.Checks, func(c fsm.Check) bool { return c.AllServersDown })
-	if !hasNoServer || s.reachesAnyMachine() {
-		return
-	}
-	for i, f := range found {
-		if f.Member == s.Self && (f.Code == NoServer || f.Remedy == adviceStartServers.Text) {
-			found[i] = f.Advise("check the private network of %s with %s: it reaches no other member either", s.Self, remedy.Command("ip address"))
-		}
-	}
 }
 
 // isolatedNodeFinding returns the problem that the other members have a leader, and this node does not.

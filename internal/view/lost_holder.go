@@ -7,27 +7,34 @@ import (
 	"github.com/buoy-lb/buoy/fsm/placement"
 )
 
-// LostHolder is what a node without a leader has found out about a member that does not answer it, and at which the cloud has the
-// address IP.
+// LostHolder is what a node without a leader has found out about the member at which the cloud has the address IP.
 type LostHolder struct {
 	IP     netip.Addr
 	Member string
 	// Accepts says that the member accepts connections of clients. HasTakenOver says that this node's log names another holder.
 	Accepts, HasTakenOver bool
+	// WasGiven says that the member has taken over although it has no leader either, usually because an operator has moved
+	// the address.
+	WasGiven bool
 }
 
 // AddLostHolders corrects the holders of the addresses, and what is known about their clients. Call it before Diagnose.
 func (s *Status) AddLostHolders(all []LostHolder) {
 	for _, h := range all {
-		m := slices.IndexFunc(s.Members, func(m Member) bool { return m.ID == h.Member && m.State == StateUnreachable })
+		m := slices.IndexFunc(s.Members, func(m Member) bool { return m.ID == h.Member })
 		a := slices.IndexFunc(s.Addresses, func(a Address) bool { return a.IP == h.IP })
 		if m < 0 || a < 0 {
 			continue
 		}
 		h.HasTakenOver = s.Addresses[a].Holder != h.Member
+		h.WasGiven = h.HasTakenOver && s.Members[m].State != StateUnreachable
 		if h.HasTakenOver {
 			s.Addresses[a] = Address{IP: h.IP, Holder: h.Member, Instance: s.Members[m].Instance, State: AddressUnverified}
 		}
+		if h.WasGiven {
+			s.Addresses[a].State, s.Addresses[a].VerifiedAt = AddressClaimed, new(s.Time)
+		}
+		h.Accepts = h.Accepts && s.Members[m].State == StateUnreachable // A member that answers reports its own health.
 		if h.Accepts {
 			s.Members[m].ClientsFail, s.Members[m].Comparison = false, &placement.Comparison{HolderServes: true}
 		}
@@ -43,4 +50,9 @@ func (s Status) findTakeover() (LostHolder, bool) {
 		}
 	}
 	return LostHolder{}, false
+}
+
+// wasMovedByHand reports whether an operator has moved ip to a member that answers, since this node has lost its leader.
+func (s Status) wasMovedByHand(ip Address) bool {
+	return slices.ContainsFunc(s.LostHolders, func(h LostHolder) bool { return h.IP == ip.IP && h.WasGiven })
 }

@@ -29,7 +29,8 @@ type Harm int
 
 // The values of Harm.
 const (
-	ClientsFail    Harm = iota // clients get no answer, or errors
+	AllFails       Harm = iota // the fault explains all others on its machine
+	ClientsFail                // clients get no answer, or errors
 	ClientsMayFail             // some clients may fail now, or nothing would move the address
 	NextFault                  // the next fault may reach the clients
 	NextStart                  // only a later start is at risk, or only the operator's view
@@ -61,6 +62,7 @@ var (
 
 // Meanings has the Meaning of each Code.
 var Meanings = map[Code]Meaning{
+	NoNetwork:  {Health: HealthDegraded, Harm: AllFails},
 	NoCluster:  {Health: HealthDegraded, Harm: ClientsFail},
 	Unheld:     {Health: HealthDegraded, Harm: ClientsFail, Title: "no member has %s"},
 	HolderDown: {Health: HealthDegraded, Harm: ClientsFail, IsFault: true, Title: "clients are not served on %s"},

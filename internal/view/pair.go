@@ -173,7 +173,7 @@ func adviseOnLostPartner(survivor string) remedy.Advice {
 // cloud does not confirm that. The standby may have taken the address.
 func (s Status) isOwnHoldUnconfirmed() bool {
 	holder, isHeld := s.findPairHolder()
-	return isHeld && holder.ID == s.Self && s.Raft.Leader == "" && !s.HoldsAlone
+	return isHeld && holder.ID == s.Self && s.Raft.Leader == "" && !s.HoldsAlone && !s.wasMovedByHand(s.Addresses[0])
 }
 
 // FindLostVoter returns the standby of a pair if that has the only vote and does not answer this node, the holder. No machine can

@@ -70,10 +70,16 @@ type Internal struct {
 	RejoinAt string
 	// Others is the view of a member that has a leader, while this node has none; nil if none is known.
 	Others *Status
-	// LostHolders are the members that have an address, and do not answer this node, while it has no leader.
+	// LostHolders are the members that have an address according to the cloud, while this node has no leader.
 	LostHolders []LostHolder
 	// Recovery is what to type on this machine, a step on each line, if the majority is lost for good. It is empty if that is unknown.
 	Recovery remedy.Advice
+	// AssignCommand is how to call `buoy assign` on this machine. It is empty if that is unknown, or is not for this cloud.
+	AssignCommand string
+	// MaxPerInstance is how many addresses of one family a machine can have; 0 means any number.
+	MaxPerInstance int
+	// FailsNetworkTest says that this machine gets no connection to the cloud's API or, without a cloud, has no link.
+	FailsNetworkTest bool
 	// OpenPort is how to let the other members through the firewall of this machine. It is empty if no firewall is known to run.
 	// FirewallIsNew says that no member has connected to this daemon since the firewall's rules were changed.
 	OpenPort      remedy.Advice

@@ -2,12 +2,8 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
-	"os"
-	"sync"
-	"syscall"
 	"time"
 
 	"github.com/buoy-lb/buoy/cluster"
@@ -17,8 +13,6 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/clock"
-	"github.com/buoy-lb/buoy/internal/network"
-	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -32,8 +26,6 @@ const (
 	leaderRetryInterval = 50 * time.Millisecond
 	// startNoticeDelay is how long the leader may need to notice that this daemon has started.
 	startNoticeDelay = 3 * time.Second
-	// silentMembersDelay is how long a daemon that has just started waits for the other members, before it asks the cloud about them.
-	silentMembersDelay = 250 * time.Millisecond
 )
 
 // nodeAPI serves the API of this node. It forwards to the leader the requests that only the leader can handle.
@@ -124,6 +116,7 @@ func (a nodeAPI) fetchLeaderView(ctx context.Context) view.Status {
 		own := a.node.Status()
 		switch own.LeaderID {
 		case own.Node.ID:
+			a.completeLoneLeaderView(ctx, &own)
 			return own
 		case "":
 			a.completeOwnView(ctx, &own)
@@ -149,33 +142,6 @@ func (a nodeAPI) fetchLeaderView(ctx context.Context) view.Status {
 	}
 }
 
-// completeOwnView adds to own, the status of a node that knows no leader, what the other members, the cloud and this machine say.
-func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
-	// A daemon that has just started finds a leader in a moment, unless the other members are silent.
-	isStarting := time.Since(a.startedAt) <= startNoticeDelay
-	queries, endQueries := context.WithCancel(context.WithoutCancel(ctx))
-	var holders []view.LostHolder
-	var search sync.WaitGroup
-	if members := listOtherMembers(*own); a.lost != nil && !own.Electing() && !own.HoldsAlone && len(members) > 0 {
-		search.Go(func() {
-			if !isStarting || clock.Sleep(queries, silentMembersDelay) == nil {
-				holders = a.lost.find(context.WithoutCancel(ctx), members)
-			}
-		})
-	}
-	a.queryMembers(ctx, own)
-	endQueries()
-	search.Wait()
-	if own.Others == nil {
-		own.AddLostHolders(holders)
-	}
-	a.addFirewall(own)
-	if !isStarting {
-		own.Recovery = adviseRecoveryCommands(os.Args, os.Getenv("BUOY_CONFIG"), detectShellEnv())
-	}
-	own.Diagnose()
-}
-
 // listClientPorts returns the ports that clients use, or nil on a witness.
 func (a nodeAPI) listClientPorts() []uint16 {
 	if a.node.Status().Node.Role == fsm.RoleWitness {
@@ -192,48 +158,6 @@ func (a nodeAPI) addFirewall(own *view.Status) {
 	own.OpenPort = firewall.AdviseToOpen(at.Port(), a.listClientPorts())
 	// Connections outlive a new rule, so only one that was made after the change shows that the port is open.
 	own.FirewallIsNew = !a.port.LastReachedAt().After(firewall.ChangedAt)
-}
-
-// queryMembers completes own, the status of a node that knows no leader. It replaces the entry of each other member with
-// what that member reports about itself, or notes why the member does not answer. If the other members have a leader, it
-// sets own.Others to the view of that leader or of a follower.
-func (a nodeAPI) queryMembers(ctx context.Context, own *view.Status) {
-	var all sync.WaitGroup
-	views := make([]view.Status, len(own.Members))
-	for i, m := range own.Members {
-		if m.ID == own.Self {
-			continue
-		}
-		all.Go(func() {
-			theirs, err := a.peers.Status(ctx, m.RaftID, m.Address)
-			if self, ok := theirs.Own(); err == nil && ok {
-				own.Members[i] = self
-				views[i] = theirs
-			}
-			own.Members[i].Silence = describeNoAnswer(err, m.Address)
-			own.Members[i].Refuses = isCertificateRejected(err)
-		})
-	}
-	all.Wait()
-	for _, theirs := range views {
-		leader, known := theirs.Leader()
-		known = known && leader.Address != own.Node.Address // The member may not have noticed yet that this node no longer leads.
-		if known && (own.Others == nil || leader.Self) {
-			own.Others = &theirs
-		}
-	}
-}
-
-// describeNoAnswer returns why the member at address has not answered. It returns "" if the member has answered, or if
-// its daemon is stopped.
-func describeNoAnswer(err error, address string) string {
-	switch {
-	case err == nil || errors.Is(err, syscall.ECONNREFUSED):
-		return ""
-	case errors.Is(err, context.DeadlineExceeded) || network.TimedOut(err):
-		return fmt.Sprintf("no answer from %s: the machine is down, or a firewall drops the packets", address)
-	}
-	return oneline.Of(err.Error())
 }
 
 // SetBridge stores the state that the bridge on this machine reports. b is nil if the bridge has ended.

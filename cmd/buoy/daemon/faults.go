@@ -104,6 +104,11 @@ func (s *faultStore) collect(ctx context.Context, status view.Status) []view.Fau
 	return view.MergeFaults(append(slices.Collect(maps.Values(s.others)), s.own.List())...)
 }
 
+// listOtherMembers returns the members of s without this node.
+func listOtherMembers(s view.Status) []view.Member {
+	return slices.DeleteFunc(slices.Clone(s.Members), func(m view.Member) bool { return m.ID == s.Self })
+}
+
 // fetchOthers replaces s.others. The caller has the lock.
 func (s *faultStore) fetchOthers(ctx context.Context, members []view.Member) {
 	ctx, cancel := context.WithTimeout(ctx, othersFaultsTimeout)

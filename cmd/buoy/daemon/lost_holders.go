@@ -23,15 +23,16 @@ import (
 const (
 	// lostHolderTimeout bounds a search for the status. It leaves room within the client's timeout.
 	lostHolderTimeout = 1500 * time.Millisecond
-	// The status uses a result for lostHolderLifetime, and twice as long if a holder has accepted connections, because `ufw limit`
-	// rejects the sixth within 30 s. With many addresses it uses the result for lifetimePerAddress each, to spare the cloud's API.
-	lostHolderLifetime = 8 * time.Second
+	// The status uses the cloud's answers for lifetimePerAddress each, to spare the cloud's API.
 	lifetimePerAddress = 2 * time.Second
+	// It uses the result of a connection to a holder for connectionLifetime, and twice as long if the holder has accepted it, because
+	// `ufw limit` rejects the sixth within 30 s.
+	connectionLifetime = 8 * time.Second
 	// maxTriedPorts is at how many of the clients' ports a holder is tried.
 	maxTriedPorts = 2
 )
 
-// lostHolderFinder finds out which of the other members have the floating IPs, and serve them.
+// lostHolderFinder finds out which members have the floating IPs, and serve them.
 type lostHolderFinder struct {
 	config   func() *config.Config
 	provider assigner.Provider // nil if this node cannot ask
@@ -44,11 +45,6 @@ func newLostHolderFinder(current func() *config.Config, provider assigner.Provid
 		provider = nil
 	}
 	return lostHolderFinder{config: current, provider: provider, connect: network.Connect, isOwn: network.IsOwn}
-}
-
-// listOtherMembers returns the members of s without this node.
-func listOtherMembers(s view.Status) []view.Member {
-	return slices.DeleteFunc(slices.Clone(s.Members), func(m view.Member) bool { return m.ID == s.Self })
 }
 
 // fetchHolder returns what the cloud says about ip.
@@ -105,36 +101,24 @@ func (f lostHolderFinder) acceptsClients(ctx context.Context, ip netip.Addr, m v
 	return accepts.Load()
 }
 
-// findAll returns the members that have a floating IP. It leaves out an address for which the cloud gives no answer. It tries each
-// member at only one of its addresses.
-func (f lostHolderFinder) findAll(ctx context.Context, members []view.Member) []view.LostHolder {
-	ips := f.config().FloatingIPs
-	found := make([]view.LostHolder, len(ips))
-	var tries sync.Map // has a func() bool for each member's name
-	var all sync.WaitGroup
-	for i, ip := range ips {
-		all.Go(func() {
-			holding, _ := f.fetchHolder(ctx, ip) // After an error, no member has the address.
-			if m, isMember := findMemberAt(holding, members); isMember {
-				accepts, _ := tries.LoadOrStore(m.ID, sync.OnceValue(func() bool { return f.acceptsClients(ctx, ip, m) }))
-				found[i] = view.LostHolder{IP: ip, Member: m.ID, Accepts: accepts.(func() bool)()}
-			}
-		})
-	}
-	all.Wait()
-	return slices.DeleteFunc(found, func(h view.LostHolder) bool { return h.Member == "" })
-}
-
-// lostHolderCache keeps the result of a lostHolderFinder for the readers of the status. It is safe for concurrent use.
+// lostHolderCache keeps the results of a lostHolderFinder for the readers of the status. It is safe for concurrent use.
 type lostHolderCache struct {
 	finder lostHolderFinder
 
-	mu        sync.Mutex // held during a search
-	found     []view.LostHolder
+	mu          sync.Mutex // held during a search
+	found       []view.LostHolder
+	expiresAt   time.Time
+	connections sync.Map // has a *holderConnection for each member's name
+}
+
+// holderConnection is the last attempt to connect to a holder as a client.
+type holderConnection struct {
+	mu        sync.Mutex // held during an attempt
+	accepted  bool
 	expiresAt time.Time
 }
 
-// find returns a recent result of findAll.
+// find returns which of the members have a floating IP. It leaves out an address for which the cloud gives no answer.
 func (c *lostHolderCache) find(ctx context.Context, members []view.Member) []view.LostHolder {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -143,11 +127,36 @@ func (c *lostHolderCache) find(ctx context.Context, members []view.Member) []vie
 	}
 	ctx, cancel := context.WithTimeout(ctx, lostHolderTimeout)
 	defer cancel()
-	c.found = c.finder.findAll(ctx, members)
-	lifetime := lostHolderLifetime
-	if slices.ContainsFunc(c.found, func(h view.LostHolder) bool { return h.Accepts }) {
-		lifetime *= 2
+	cfg := c.finder.config()
+	found := make([]view.LostHolder, len(cfg.FloatingIPs))
+	var all sync.WaitGroup
+	for i, ip := range cfg.FloatingIPs {
+		all.Go(func() {
+			holding, _ := c.finder.fetchHolder(ctx, ip) // After an error, no member has the address.
+			if m, isMember := findMemberAt(holding, members); isMember {
+				found[i] = view.LostHolder{IP: ip, Member: m.ID, Accepts: m.ID != cfg.Node.ID && c.acceptsClients(ctx, ip, m)}
+			}
+		})
 	}
-	c.expiresAt = time.Now().Add(max(lifetime, time.Duration(len(c.finder.config().FloatingIPs))*lifetimePerAddress))
+	all.Wait()
+	c.found = slices.DeleteFunc(found, func(h view.LostHolder) bool { return h.Member == "" })
+	c.expiresAt = time.Now().Add(time.Duration(len(cfg.FloatingIPs)) * lifetimePerAddress)
 	return c.found
+}
+
+// acceptsClients returns a recent result of lostHolderFinder.acceptsClients for any address of m.
+func (c *lostHolderCache) acceptsClients(ctx context.Context, ip netip.Addr, m view.Member) bool {
+	stored, _ := c.connections.LoadOrStore(m.ID, &holderConnection{})
+	last := stored.(*holderConnection)
+	last.mu.Lock()
+	defer last.mu.Unlock()
+	if time.Now().Before(last.expiresAt) {
+		return last.accepted
+	}
+	last.accepted = c.finder.acceptsClients(ctx, ip, m)
+	last.expiresAt = time.Now().Add(connectionLifetime)
+	if last.accepted {
+		last.expiresAt = last.expiresAt.Add(connectionLifetime)
+	}
+	return last.accepted
 }

@@ -32,19 +32,29 @@ func detectShellEnv() (s shellEnv) {
 	return s
 }
 
-// adviseRecoveryCommands returns the commands that stop the daemon, run `buoy recover` and start the daemon again, one on
-// each line. args are the daemon's arguments. config is its BUOY_CONFIG, which becomes a flag because sudo would drop the
-// variable.
-func adviseRecoveryCommands(args []string, config string, s shellEnv) remedy.Advice {
+// asRoot returns what precedes a command that needs root.
+func (s shellEnv) asRoot() string {
+	if s.sudo {
+		return "sudo "
+	}
+	return ""
+}
+
+// formatProgram returns how to call buoy with the daemon's configuration. args are the daemon's arguments. config is its BUOY_CONFIG,
+// which becomes a flag because sudo would drop the variable.
+func formatProgram(args []string, config string) string {
 	command := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "run" })
 	command[0] = strings.TrimPrefix(command[0], "/usr/bin/")
 	if config != "" && !strings.Contains(strings.Join(command, " "), "--config") {
 		command = append(command, "--config", config)
 	}
-	asRoot := ""
-	if s.sudo {
-		asRoot = "sudo "
-	}
+	return strings.Join(command, " ")
+}
+
+// adviseRecoveryCommands returns the commands that stop the daemon, run `buoy recover` and start the daemon again, one on
+// each line. args and config are as for formatProgram.
+func adviseRecoveryCommands(args []string, config string, s shellEnv) remedy.Advice {
+	asRoot := s.asRoot()
 	var asDaemon string
 	switch {
 	case s.user == "root" || s.user == "":
@@ -54,7 +64,7 @@ func adviseRecoveryCommands(args []string, config string, s shellEnv) remedy.Adv
 	default:
 		asDaemon = "runuser -u " + s.user + " -- "
 	}
-	recovery := asDaemon + strings.Join(command, " ") + " recover"
+	recovery := asDaemon + formatProgram(args, config) + " recover"
 	if s.unit == "" {
 		return remedy.Advice{Text: "  # stop this daemon\n  " + recovery + "\n  # start it again", Commands: []string{recovery}}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/clock"
@@ -38,6 +39,18 @@ func listLostMembers(state fsm.State, self string) (lost []view.Member) {
 		}
 	}
 	return lost
+}
+
+// warnIfNoNetwork warns if this machine, which reaches no other member, seems to be the one that is cut off. It does not refuse,
+// because scripts rely on the command.
+func warnIfNoNetwork(ctx context.Context, cfg *config.Config, o RecoverOptions) {
+	limit, cancel := context.WithTimeout(ctx, recoverConnectTimeout)
+	defer cancel()
+	if !hostcheck.HasNetwork(limit, cfg) && ctx.Err() == nil {
+		o.Progress("warning: %s has no network, so the other members may be running and serving. If they are, do not start this daemon: "+
+			`they would give up their cluster for this one. Move %s away first, and then run "buoy join --replace ADDR"`,
+			cfg.Node.ID, cfg.Node.DataDir)
+	}
 }
 
 // checkAddressesAreFree returns a refusal if a lost member has a floating IP and serves it, or moves it during the test. What cannot

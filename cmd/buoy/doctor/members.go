@@ -247,7 +247,7 @@ func (d *doctor) examineCluster(s view.Status, err error, all []examinedMember) 
 			continue
 		}
 		f := d.convertFinding(check, p)
-		f.State = Problem
+		f.State, f.IsHidden = Problem, i > 0 && s.Problems[0].Code == view.NoNetwork
 		f.Remedy = cmp.Or(p.Remedy, fallbackRemedy(p, s))
 		// If `buoy status` would exit with 1, the first finding, which is the worst, counts as a problem even if it is a warning.
 		if p.Health == view.HealthWarning && (i > 0 || s.CountUnsettled() == 0) {

@@ -74,14 +74,11 @@ func DescribeOffset(ahead time.Duration) string {
 // checkDNS returns an error if this machine cannot resolve the name of the cloud's API or, if a proxy is set, of the
 // proxy.
 func checkDNS(ctx context.Context, apiURL string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodHead, apiURL, nil)
+	hop, err := findFirstHop(apiURL)
 	if err != nil {
 		return err
 	}
-	host := req.URL.Hostname()
-	if proxy, err := http.ProxyFromEnvironment(req); err == nil && proxy != nil {
-		host = proxy.Hostname()
-	}
+	host := hop.Hostname()
 	if _, err := net.DefaultResolver.LookupHost(ctx, host); err != nil {
 		// The resolver's error is left out, because the numbers in its text change with every attempt.
 		return remedy.Add(fmt.Errorf("DNS does not resolve %s", host), "compare /etc/resolv.conf with %s", remedy.Commandf("getent hosts %s", host))

@@ -1,0 +1,130 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
+	"github.com/buoy-lb/buoy/cmd/buoy/probe"
+	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/network"
+	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// silentMembersDelay is how long a daemon that has just started waits for the other members, before it asks the cloud about them.
+const silentMembersDelay = 250 * time.Millisecond
+
+// completeOwnView adds to own, the status of a node that knows no leader, what the other members, the cloud and this machine say.
+func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
+	// A daemon that has just started finds a leader in a moment, unless the other members are silent.
+	isStarting := time.Since(a.startedAt) <= startNoticeDelay
+	queries, endQueries := context.WithCancel(context.WithoutCancel(ctx))
+	members, holdsAlone := slices.Clone(own.Members), own.HoldsAlone
+	var holders []view.LostHolder
+	hasNetwork := true
+	var search sync.WaitGroup
+	if a.lost != nil && !own.Electing() && len(members) > 1 {
+		search.Go(func() {
+			if isStarting && clock.Sleep(queries, silentMembersDelay) != nil {
+				return
+			}
+			search.Go(func() { hasNetwork = a.hasNetwork(ctx) })
+			if !holdsAlone {
+				holders = a.lost.find(context.WithoutCancel(ctx), members)
+			}
+		})
+	}
+	a.queryMembers(ctx, own)
+	endQueries()
+	search.Wait()
+	own.FailsNetworkTest = !hasNetwork && len(holders) == 0
+	if own.Others == nil {
+		own.AddLostHolders(a.addOwnHint(holders))
+	}
+	a.addFirewall(own)
+	if !isStarting {
+		config, shell := os.Getenv("BUOY_CONFIG"), detectShellEnv()
+		own.Recovery = adviseRecoveryCommands(os.Args, config, shell)
+		if own.Node.Provider == probe.DigitalOcean {
+			own.AssignCommand = shell.asRoot() + formatProgram(os.Args, config) + " assign"
+		}
+	}
+	own.Diagnose()
+}
+
+// completeLoneLeaderView tests the network of this leader if it has lost its partner. Only in a pair can a leader be cut off.
+func (a nodeAPI) completeLoneLeaderView(ctx context.Context, own *view.Status) {
+	if a.lost != nil && own.Pair && own.PartnerOf(own.Self).State == view.StateUnreachable && !a.hasNetwork(ctx) {
+		own.FailsNetworkTest = true
+		own.Diagnose()
+	}
+}
+
+// hasNetwork is hostcheck.HasNetwork, with as much time as the search for lost holders has.
+func (a nodeAPI) hasNetwork(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lostHolderTimeout)
+	defer cancel()
+	return hostcheck.HasNetwork(ctx, a.lost.finder.config())
+}
+
+// addOwnHint returns holders or, if the API has named none in time, the addresses that the metadata service shows at this machine.
+func (a nodeAPI) addOwnHint(holders []view.LostHolder) []view.LostHolder {
+	self := a.node.Contact()
+	if len(holders) > 0 || self.Hint == nil {
+		return holders
+	}
+	var own []view.LostHolder
+	for _, ip := range self.Hint.Held {
+		own = append(own, view.LostHolder{IP: ip, Member: self.Name})
+	}
+	return own
+}
+
+// queryMembers completes own, the status of a node that knows no leader. It replaces the entry of each other member with
+// what that member reports about itself, or notes why the member does not answer. If the other members have a leader, it
+// sets own.Others to the view of that leader or of a follower.
+func (a nodeAPI) queryMembers(ctx context.Context, own *view.Status) {
+	var all sync.WaitGroup
+	views := make([]view.Status, len(own.Members))
+	for i, m := range own.Members {
+		if m.ID == own.Self {
+			continue
+		}
+		all.Go(func() {
+			theirs, err := a.peers.Status(ctx, m.RaftID, m.Address)
+			if self, ok := theirs.Own(); err == nil && ok {
+				own.Members[i] = self
+				views[i] = theirs
+			}
+			own.Members[i].Silence = describeNoAnswer(err, m.Address)
+			own.Members[i].Refuses = isCertificateRejected(err)
+		})
+	}
+	all.Wait()
+	for _, theirs := range views {
+		leader, known := theirs.Leader()
+		known = known && leader.Address != own.Node.Address // The member may not have noticed yet that this node no longer leads.
+		if known && (own.Others == nil || leader.Self) {
+			own.Others = &theirs
+		}
+	}
+}
+
+// describeNoAnswer returns why the member at address has not answered. It returns "" if the member has answered, or if
+// its daemon is stopped.
+func describeNoAnswer(err error, address string) string {
+	switch {
+	case err == nil || errors.Is(err, syscall.ECONNREFUSED):
+		return ""
+	case errors.Is(err, context.DeadlineExceeded) || network.TimedOut(err):
+		return fmt.Sprintf("no answer from %s: the machine is down, or a firewall drops the packets", address)
+	}
+	return oneline.Of(err.Error())
+}

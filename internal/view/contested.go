@@ -1,0 +1,73 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/remedy"
+)
+
+// A second cluster is suspected after minRivalMoves within rivalWindow. Two clusters that both wait their longest need about three
+// minutes to move an address there and back.
+const (
+	minRivalMoves = 2
+	rivalWindow   = 7 * time.Minute
+)
+
+// contestedFinding returns the warning that something else keeps moving a away, or false if nothing does.
+func (s Status) contestedFinding(a Address) (Finding, bool) {
+	if rival, found := s.findRival(a); found {
+		fact := fmt.Sprintf("a second cluster may be running: %s keeps being moved to %s", a.IP, rival)
+		return NewFinding(Contested, fact).Advise("repair the network between the machines, and the cluster that was recovered last remains. "+
+			"Until then, run %s on all machines of one side", remedy.Command("sudo systemctl stop buoy")), true
+	}
+	if a.ExternalChanges == 0 {
+		return Finding{}, false
+	}
+	until := ""
+	if !a.ClaimAfter.IsZero() {
+		until = ", this time until " + a.ClaimAfter.Local().Format(time.TimeOnly)
+	}
+	fact := fmt.Sprintf("something else keeps moving %s away: a person, a script or a second cluster? "+
+		"buoy has claimed it back %s, and now waits longer each time%s",
+		a.IP, FormatCount(a.ExternalChanges, "time"), until)
+	return NewFinding(Contested, fact).Advise("find it and stop it"), true
+}
+
+// findRival describes the former or unreachable member that competes for a. It uses the history, so that an election does not end
+// the warning.
+func (s Status) findRival(a Address) (rival string, found bool) {
+	if s.Raft.Leader == "" {
+		return "", false
+	}
+	if s.OnOwnNetwork() && a.Error != "" && a.VerifiedAt != nil { // There both machines keep the address, so no move is completed.
+		rival = s.describeRival(a.Holder, a.FormerMember)
+		return rival, rival != ""
+	}
+	moves := 0
+	for _, t := range s.History {
+		if t.IP != a.IP || t.Code != fsm.MoveDrift || t.Age(s.Time) > rivalWindow {
+			continue
+		}
+		hasJoinedAgain := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Instance == t.From })
+		if from := s.describeRival(t.From, t.FormerMember); from != "" && !hasJoinedAgain {
+			rival = from
+			moves++
+		}
+	}
+	return rival, moves >= minRivalMoves
+}
+
+// describeRival describes a machine by its name as a member, or as a former member. It returns "" for a stranger, and for a member
+// that answers.
+func (s Status) describeRival(name, formerName string) string {
+	if formerName != "" {
+		return formerName + ", a former member"
+	}
+	if m, _ := s.Member(name); m.State == StateUnreachable {
+		return name + ", which does not answer"
+	}
+	return ""
+}

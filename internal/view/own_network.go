@@ -1,0 +1,51 @@
+package view
+
+import (
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/remedy"
+)
+
+// hasNoNetwork reports whether this node reaches neither another member nor the cloud.
+func (s Status) hasNoNetwork() bool {
+	if !s.FailsNetworkTest {
+		return false
+	}
+	if s.Leads() { // It is the member of a pair that has the vote.
+		partner := s.PartnerOf(s.Self)
+		isReachedFromOutside := partner.MayServe() && partner.Comparison.HolderServes
+		return partner.ReasonCode == fsm.ReasonUnreachable && !isReachedFromOutside
+	}
+	return !s.reachesAnyMachine()
+}
+
+// addNoNetwork returns found, and the finding that this node has no network. Its remedy replaces all advice about the other members,
+// which are probably well.
+func (s Status) addNoNetwork(found []Finding) []Finding {
+	advice := remedy.Advise("check its links, routes and firewall, beginning with %s", remedy.Command("ip address"))
+	for i, f := range found {
+		if f.Member != s.Self || f.Code == NoServer {
+			found[i] = f.WithAdvice(advice)
+		}
+	}
+	fact := s.Self + " has no network: it reaches neither another member nor the cloud"
+	if s.OnOwnNetwork() {
+		fact = s.Self + " has no network: all its links are down"
+	}
+	return append(found, NewFinding(NoNetwork, fact).WithAdvice(advice).About(s.Self))
+}
+
+// blameOwnNetwork corrects the advice to start the servers, if this node reaches neither them nor any other member.
+func (s Status) blameOwnNetwork(found []Finding) {
+	own, _ := s.Own()
+	hasNoServer := slices.ContainsFunc(own.Report.Checks, func(c fsm.Check) bool { return c.AllServersDown })
+	if !hasNoServer || s.reachesAnyMachine() {
+		return
+	}
+	for i, f := range found {
+		if f.Member == s.Self && (f.Code == NoServer || f.Remedy == adviceStartServers.Text) {
+			found[i] = f.Advise("check the private network of %s with %s: it reaches no other member either", s.Self, remedy.Command("ip address"))
+		}
+	}
+}
