@@ -28,7 +28,8 @@ type move struct {
 	from, to *machine
 	by       *machine
 	// previous says that the writer ran the previous release.
-	previous bool
+	previous   bool
+	recoveries int // as in machine, for the writer
 	// The writer had the right to write from asked until rightEnds. The address arrives at arrives.
 	asked, rightEnds, arrives time.Time
 }
@@ -61,6 +62,11 @@ func (c *cloud) countLosses(m *machine) (n int, last time.Time) {
 func (s *site) holderOf(ip netip.Addr) *machine {
 	holder := s.cloud.holderAt(ip, time.Now())
 	if s.provider == layer2 && holder != nil && !holder.carries(ip) {
+		for _, m := range s.machines { // The holder of another cluster announces the address again within a minute.
+			if m.carries(ip) && m.recoveries > 0 {
+				return m
+			}
+		}
 		return nil
 	}
 	return holder
@@ -91,12 +97,12 @@ func (m move) String() string {
 	return fmt.Sprintf("%v>%v@%.0fs", m.from, m.to, m.asked.Sub(m.by.start).Seconds())
 }
 
-// checkRights fails the test if two members have had the right to write at once.
+// checkRights fails the test if two members of one cluster have had the right to write at once.
 func (s *site) checkRights() {
 	s.locked(func() {
 		for i, m := range s.cloud.moves {
 			for _, earlier := range s.cloud.moves[:i] {
-				if m.by != nil && m.by != earlier.by && earlier.rightEnds.After(m.asked) {
+				if m.by != nil && m.by != earlier.by && m.recoveries == earlier.recoveries && earlier.rightEnds.After(m.asked) {
 					s.t.Errorf("%v has written %v while %v had the right to write", m.by, m, earlier.by)
 				}
 			}
@@ -216,7 +222,8 @@ func (a api) callOnClaim(sent bool) {
 func (p process) recordMove(ip netip.Addr, to *machine, takes time.Duration) int {
 	now := time.Now()
 	p.cloud.moves = append(p.cloud.moves, move{
-		ip: ip, from: p.cloud.holderAt(ip, now), to: to, by: p.machine, previous: p.isPrevious, asked: now, rightEnds: now, arrives: now.Add(takes),
+		ip: ip, from: p.cloud.holderAt(ip, now), to: to, by: p.machine, previous: p.isPrevious, recoveries: p.recoveries,
+		asked: now, rightEnds: now, arrives: now.Add(takes),
 	})
 	return len(p.cloud.moves) - 1
 }

@@ -6,6 +6,7 @@
 //
 //	TestHistories, TestSimHistories what has once gone wrong, and the nearest cases that have not
 //	TestSimAllRules                 random faults and commands that are left to stand: are clients served?
+//	TestSimRecoveries               `buoy recover`, and the return of the lost members: does only one side write?
 //	TestSimFalseEvidence            evidence that follows the address while clients are served: does the address stay?
 //	TestSimBesideThePreviousRelease the histories and the walk with members of the previous release
 //

@@ -23,6 +23,7 @@ func everywhere(s shape) []shape { return append(inClouds(s), s.at(layer2)) }
 func inClouds(s shape) []shape   { return []shape{s, s.at(hetzner), s.at(aws)} }
 func only(s ...shape) []shape    { return s }
 
+// allHistories returns the histories that members of the previous release can play too.
 func allHistories() []history {
 	return slices.Concat(lostKnowledge, guards, waits, repeatedFaults, transfers, orders, controls)
 }
@@ -31,7 +32,7 @@ func allHistories() []history {
 func TestHistories(t *testing.T) { playHistories(t, func(all []shape) []shape { return all[:1] }) }
 
 func playHistories(t *testing.T, choose func([]shape) []shape) {
-	for _, h := range allHistories() {
+	for _, h := range append(allHistories(), recoveries...) {
 		t.Run(h.name, func(t *testing.T) {
 			t.Parallel()
 			for _, s := range choose(h.shapes) {

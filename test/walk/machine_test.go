@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/test/walk/daemon"
 	"github.com/buoy-lb/buoy/test/walk/host"
@@ -23,7 +24,9 @@ type machine struct {
 	number int
 	member fsm.Member
 	disk   *host.Disk
-	disks  int // how many it has had
+	dir    *datadir.Dir // has the stores of disk
+	// recoveries tells the clusters apart that `buoy recover` has split. It is how often that had run when the machine got its cluster.
+	recoveries int
 	// isMember says that the machine has joined, and has not begun to leave.
 	isMember bool
 	// isPrevious says that the next daemon is of the previous release. watches is the key `outside`. isOther says that the
@@ -48,9 +51,10 @@ type machine struct {
 
 // faults is what is wrong with one machine. A repair sets it to zero.
 type faults struct {
-	isolated bool // from the private network
-	public   publicFault
-	cursed   bool // floating IPs do not arrive here, although its own address works
+	isolated    bool // from the private network
+	public      publicFault
+	answerDelay time.Duration // of its daemon, except for raft
+	cursed      bool          // floating IPs do not arrive here, although its own address works
 
 	haproxyDead  bool
 	haproxyHangs bool      // its ports stay open
@@ -98,9 +102,10 @@ func (m *machine) isBalancer() bool { return m.member.Role == fsm.RoleBalancer }
 
 // replaceDisk gives the machine an empty data directory, and with that a new ID.
 func (m *machine) replaceDisk() {
-	m.disks++
-	m.member.ID = fmt.Sprintf("%s-%d", m.member.Name, m.disks)
 	m.disk = &host.Disk{Store: raft.NewInmemStore(), Snapshots: raft.NewInmemSnapshotStore()}
+	m.dir = datadir.Memory("web", m.member.Name)
+	m.dir.Logs, m.dir.Stable, m.dir.Snapshots = m.disk.Store, m.disk.Store, m.disk.Snapshots
+	m.member.ID = m.dir.ServerID()
 }
 
 // set changes the faults of the machine.
@@ -117,6 +122,7 @@ func (m *machine) startDaemon() {
 		if m.left {
 			m.replaceDisk()
 			m.left, m.isMember = false, false
+			m.recoveries = m.countRecoveries() // With its new ID, it refuses the streams of its old cluster.
 		}
 		if m.off {
 			m.off, m.bootedAt = false, time.Now()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/test/walk/host"
 )
 
@@ -28,14 +29,15 @@ func (m *machine) setCut(other *machine, cut bool) {
 
 func (m *machine) cutFrom(other *machine) { m.change(func() { m.setCut(other, true) }) }
 
-// connectRaft connects the transports of the daemons that hear each other. The caller has the lock.
+// connectRaft connects the transports of the daemons that hear each other. As the members' port does, it refuses the streams of
+// another cluster. The caller has the lock.
 func (s *site) connectRaft() {
 	for _, from := range s.machines {
 		for _, to := range s.machines {
 			address := raft.ServerAddress(to.member.Address)
 			switch {
 			case from.transport == nil || from == to:
-			case from.daemon != nil && to.daemon != nil && from.hears(to) && !to.storesNothing:
+			case from.daemon != nil && to.daemon != nil && from.hears(to) && !to.storesNothing && from.recoveries == to.recoveries:
 				from.transport.Connect(address, to.transport)
 			default:
 				from.transport.Disconnect(address)
@@ -65,6 +67,11 @@ func (p process) dial(ctx context.Context, id, address string) (peer host.Peer, 
 	to, err := p.reach(ctx, address)
 	if err != nil {
 		return nil, err
+	}
+	var delay time.Duration
+	p.locked(func() { delay = to.answerDelay })
+	if delay > 0 && clock.Sleep(ctx, delay) != nil {
+		return nil, ctx.Err()
 	}
 	p.locked(func() {
 		switch {

@@ -100,6 +100,9 @@ func (w *walk) run() {
 	w.note("%v", w.shape)
 	for range bursts {
 		w.burst()
+		if w.random.IntN(2*bursts) == 0 {
+			w.disaster()
+		}
 		if served := w.judge.watchCalm(w.disturb); !served || w.random.IntN(3) == 0 {
 			w.repairAll()
 			w.judge.watchCalm(w.disturb)

@@ -1,0 +1,168 @@
+//go:build full
+
+package systemd
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// The tests of this file lose the majority, and type only what the status suggests.
+
+// awaitFinding waits until a finding on m has this text, logs the status, and returns the finding.
+func (m *machine) awaitFinding(text string) view.Finding {
+	m.t.Helper()
+	hasText := func(f view.Finding) bool { return strings.Contains(f.Text, text) }
+	v := m.awaitStatus(text, func(v view.Status) bool { return slices.ContainsFunc(v.Problems, hasText) })
+	m.t.Logf("%s# buoy status\n%s", m.name, m.try("buoy status"))
+	m.keepPage(text)
+	return v.Problems[slices.IndexFunc(v.Problems, hasText)]
+}
+
+// loseMajority cuts the power of the holder and of a standby. It returns the commands that the survivor then offers.
+func (s *lossScene) loseMajority() (survivor *machine, lost []*machine, offered []string) {
+	s.t.Helper()
+	survivor, lost = s.pick(false)
+	for _, m := range lost {
+		m.cutPower()
+	}
+	return survivor, lost, survivor.awaitFinding("buoy recover").Commands
+}
+
+// switchOnTogether boots the machines, and gives them their network at the same moment, so that they are a majority at once.
+func switchOnTogether(machines []*machine) {
+	for _, m := range machines {
+		m.boot()
+		m.ip("address add " + anchor.String() + "/16 dev lo")
+	}
+	for _, m := range machines {
+		m.plug()
+	}
+}
+
+// rejoinAll types what the status offers on the machines that have given up the old cluster.
+func (s *lossScene) rejoinAll(former []*machine) {
+	s.t.Helper()
+	for _, m := range former {
+		f := m.awaitFinding("recovered without it")
+		m.run("systemctl is-active haproxy")
+		if said := m.try("buoy doctor"); !strings.Contains(said, f.Command) {
+			s.t.Errorf("doctor does not name %q:\n%s", f.Command, said)
+		}
+		m.follows(f)
+	}
+}
+
+func TestLossesOfTheMajorityAndRecover(t *testing.T) {
+	s := beginLosses(t, false)
+	survivor, lost, offered := s.loseMajority()
+	for _, command := range offered[len(offered)-3:] {
+		survivor.types(command)
+	}
+	s.served(survivor.name)
+	c := newCustomer(t, s.deliver)
+	survivor.follows(survivor.finds(view.HealthWarning, view.BridgeLines, survivor))
+	switchOnTogether(lost)
+	s.rejoinAll(lost)
+	survivor.follows(survivor.finds(view.HealthWarning, view.BridgeLines, survivor))
+	s.isGreen()
+	if moves := c.stop(); moves > 0 {
+		t.Errorf("%d moves after the rescue", moves)
+	}
+	t.Log(survivor.run("buoy status; buoy history"))
+}
+
+func TestLossesOfTheMajorityAndAssign(t *testing.T) {
+	s := beginLosses(t, false)
+	survivor, lost, offered := s.loseMajority()
+	survivor.types(offered[1])
+	s.served(survivor.name)
+	c := newCustomer(t, s.deliver)
+	survivor.readsFirst("has been moved, and stays on " + survivor.name)
+	survivor.run("buoy status || status=$?; test $status = 1")
+	for _, m := range lost {
+		m.switchOn()
+	}
+	s.isGreen()
+	if moves := c.stop(); moves > 0 {
+		t.Errorf("%d moves after the rescue", moves)
+	}
+	t.Log(survivor.run("buoy status; buoy history"))
+}
+
+func TestLossesOfTheMajorityOnLayer2(t *testing.T) {
+	s := &lossScene{scene: onLayer2(t)}
+	s.setUp()
+	s.awaitRest()
+	survivor, lost, offered := s.loseMajority()
+	for _, command := range offered[1:] {
+		survivor.types(command)
+	}
+	s.served(survivor.name)
+	c := newCustomer(t, s.deliver)
+	switchOnTogether(lost)
+	s.rejoinAll(lost)
+	s.isGreen()
+	if moves := c.stop(); moves > 0 {
+		t.Errorf("%d moves after the rescue", moves)
+	}
+	s.splitAndReunite()
+}
+
+func TestLossesThatLeaveTwoClusters(t *testing.T) { beginLosses(t, false).splitAndReunite() }
+
+// splitAndReunite recovers a member that is only cut off, reads the status on both sides, and repairs the network.
+func (s *lossScene) splitAndReunite() {
+	s.t.Helper()
+	s.awaitRest()
+	survivor, others := s.pick(false)
+	survivor.cutPrivateLink()
+	survivor.run("systemctl stop buoy; runuser -u buoy -- buoy recover --force; systemctl start buoy")
+	for _, m := range s.machines {
+		m.awaitFinding("a second cluster may be running")
+	}
+	survivor.recover()
+	s.rejoinAll(others)
+	s.awaitRest()
+	s.served(s.holder.name)
+}
+
+// TestLossesOfTheWholeNetwork cuts off the standby of a pair, which has the vote, and then the holder.
+func TestLossesOfTheWholeNetwork(t *testing.T) {
+	s := beginLosses(t, true)
+	standby, _ := s.pick(false)
+	standby.ip("link set eth1 down")
+	standby.readsThatItHasNoNetwork()
+	standby.ip("link set eth1 up")
+	standby.ip("route replace default via " + router)
+	s.awaitRest()
+
+	s.holder.suffer("input iifname eth1 drop")
+	s.holder.readsThatItHasNoNetwork()
+	said := s.holder.run("systemctl stop buoy; runuser -u buoy -- buoy recover 2>&1")
+	if t.Log(said); !strings.Contains(said, "warning: "+s.holder.name+" has no network") {
+		t.Error("recover does not warn")
+	}
+	s.holder.run("mv /var/lib/buoy /var/lib/buoy.old; systemctl start --no-block buoy") // as the warning says
+	s.holder.recover()
+	s.holder.awaitFinding("not in a cluster")
+	s.holder.run("buoy join --replace " + standby.address)
+	s.awaitRest()
+}
+
+func (m *machine) readsThatItHasNoNetwork() {
+	m.t.Helper()
+	m.awaitStatus("it has no network", func(v view.Status) bool {
+		if slices.ContainsFunc(v.Problems, func(f view.Finding) bool { return strings.Contains(f.Remedy, "recover") }) {
+			m.t.Errorf("%s offers to recover: %+v", m.name, v.Problems)
+		}
+		return len(v.Problems) > 0 && v.Problems[0].Code == view.NoNetwork
+	})
+	m.t.Log(m.try("buoy status; true"), m.try("buoy doctor"))
+	if first := m.try(`buoy doctor --json | grep -m 1 '"remedy"'`); !strings.Contains(first, "check its links") {
+		m.t.Errorf("doctor's first remedy is %s", first)
+	}
+}

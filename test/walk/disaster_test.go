@@ -1,0 +1,135 @@
+//go:build full
+
+package walk
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// timeToMeet is how long a daemon that already runs may take to find the recovered cluster, once it can reach that.
+const timeToMeet = 3 * time.Second
+
+// TestSimRecoveries is a walk of nothing but disasters, on more shapes.
+func TestSimRecoveries(t *testing.T) {
+	forSeeds(t, 14, func(t *testing.T, seed uint64, random *rand.Rand) {
+		sh := drawShape(seed, random)
+		if !sh.pair && random.IntN(2) == 0 {
+			sh.priorities = append(slices.Clone(sh.priorities), 100, pick(random, []int{100, 0}))
+		}
+		inSite(t, sh, func(s *site) {
+			w := newWalk(s, random)
+			w.disaster()
+			w.disaster()
+			w.judge.watchCalm(w.disturb)
+		})
+	})
+}
+
+// disaster recovers the cluster on one member, and lets the others return among random events. Once the two sides can talk, only
+// the recovered one may write to the cloud. In the end all are repaired, and join again.
+func (w *walk) disaster() {
+	founders := w.machines[:len(w.priorities)]
+	members := slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return !m.isMember })
+	w.onStep = (&splitJudge{site: w.site, judgedMoves: len(w.cloud.moves), meetings: map[*machine]meeting{}}).watchWrites
+	survivor := w.recoverOn(pick(w.random, founders))
+	for range 3 * len(members) {
+		m, e := pick(w.random, members), pick(w.random, w.events)
+		// The previous release cannot tell which of two recoveries is the later one.
+		mayRecoverAgain := m.isMember && m != w.spare() && len(w.previous) == 0
+		switch choice := w.random.IntN(16); {
+		case choice == 0 && mayRecoverAgain:
+			m.killDaemon()
+			m.awaitEnd()
+			if !m.left { // Otherwise there is nothing to recover.
+				survivor = w.recoverOn(m)
+			}
+		case choice < 8:
+			w.note("returns: %v", m)
+			m.repair()
+		case e.name != "join or leave":
+			w.note("%s: %v", e.name, m)
+			e.do(w, m)
+		}
+		w.site.run(pick(w.random, []time.Duration{0, 0, step, 3 * time.Second, 20 * time.Second}))
+	}
+	w.reunite(survivor, slices.DeleteFunc(members, func(m *machine) bool { return m == survivor }))
+}
+
+// recoverOn switches the other members off or cuts them off, and recovers the cluster on survivor, which it returns.
+func (w *walk) recoverOn(survivor *machine) *machine {
+	survivor.killDaemon()
+	if w.random.IntN(3) == 0 {
+		w.note("recover, although it is only isolated: %v", survivor)
+		survivor.set(isolated)
+	} else {
+		w.note("recover after a power cut: %v", survivor)
+		survivor.losesAllOthers()
+	}
+	survivor.recoverAlone()
+	return survivor
+}
+
+// reunite repairs everything, expects that the lost members give up their cluster, and lets them join that of survivor.
+func (w *walk) reunite(survivor *machine, lost []*machine) {
+	for _, m := range lost {
+		if m.isPrevious { // A majority of the previous release never gives up.
+			m.stopDaemon(true)
+			m.change(func() { m.isPrevious = false })
+		}
+	}
+	w.repairAll()
+	w.wantLeft(90*time.Second, lost...)
+	survivor.admit(lost...)
+	w.change(func() { w.spare().recoveries = survivor.recoveries })
+	w.repairAll()
+	w.site.run(time.Minute + timeToKnow) // An address that two clusters have fought over may be left alone for a minute.
+	w.judge = newJudge(w.site)
+}
+
+// splitJudge watches the writes to the cloud while there are several clusters.
+type splitJudge struct {
+	*site
+	judgedMoves int
+	meetings    map[*machine]meeting
+}
+
+// meeting says from when on one daemon of a machine must not write. That time is zero while it reaches no later cluster.
+type meeting struct {
+	process    int
+	silentFrom time.Time
+}
+
+func (j *splitJudge) watchWrites() {
+	j.locked(func() {
+		for _, m := range j.machines {
+			if m.isMember {
+				j.updateMeeting(m)
+			}
+		}
+		for _, m := range j.cloud.moves[j.judgedMoves:] {
+			if from := j.meetings[m.by].silentFrom; !from.IsZero() && m.asked.After(from) && !m.previous {
+				j.fail("split brain: %v has written %v although it reaches the recovered cluster", m.by, m)
+			}
+		}
+		j.judgedMoves = len(j.cloud.moves)
+	})
+}
+
+// updateMeeting notes whether m reaches a later cluster. A daemon that does so from its start gets no time. The caller has the lock.
+func (j *splitJudge) updateMeeting(m *machine) {
+	i := slices.IndexFunc(j.machines, func(other *machine) bool {
+		return other.recoveries > m.recoveries && other.isMember && other.daemon != nil && m.hears(other)
+	})
+	last := j.meetings[m]
+	switch {
+	case i < 0:
+		j.meetings[m] = meeting{process: m.process}
+	case last.process != m.process && !j.machines[i].isPrevious:
+		j.meetings[m] = meeting{m.process, time.Now().Add(-step)}
+	case last.silentFrom.IsZero():
+		j.meetings[m] = meeting{m.process, time.Now().Add(timeToMeet)}
+	}
+}

@@ -1,0 +1,74 @@
+package walk
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/buoy-lb/buoy/cluster/datadir"
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// This file has the steps of `buoy recover`, and of what follows.
+
+// recoverAlone stops the daemon, runs `buoy recover --force`, and starts the daemon again.
+func (m *machine) recoverAlone() {
+	m.killDaemon()
+	m.awaitEnd()
+	m.run(4 * time.Second) // The command takes so long.
+	nobodyAnswers := func(context.Context, string, string) (fsm.Contact, error) { return fsm.Contact{}, errRefused }
+	_, err := datadir.Recover(m.t.Context(), m.dir, m.member.Address, nobodyAnswers, func(fsm.State) error { return nil })
+	m.must(err)
+	m.renewEmptyLog()
+	m.change(func() { m.recoveries = m.countRecoveries() + 1 })
+	m.startDaemon()
+}
+
+// countRecoveries returns how often `buoy recover` has run. The caller has the lock.
+func (s *site) countRecoveries() int {
+	return slices.MaxFunc(s.machines, func(a, b *machine) int { return a.recoveries - b.recoveries }).recoveries
+}
+
+// renewEmptyLog replaces the store by one that has only the term. An InmemStore miscounts if its log is emptied twice in a row.
+func (m *machine) renewEmptyLog() {
+	key, store := []byte("CurrentTerm"), raft.NewInmemStore()
+	term, err := m.disk.Store.GetUint64(key)
+	m.must(errors.Join(err, store.SetUint64(key, term)))
+	m.disk.Store, m.dir.Logs, m.dir.Stable = store, store, store
+}
+
+// otherMembers returns the other machines that are members of any cluster.
+func (m *machine) otherMembers() []*machine {
+	return slices.DeleteFunc(slices.Clone(m.machines), func(other *machine) bool { return other == m || !other.isMember })
+}
+
+// losesAllOthers cuts the power of all other members, and returns them.
+func (m *machine) losesAllOthers() []*machine {
+	lost := m.otherMembers()
+	for _, other := range lost {
+		other.powerOff()
+	}
+	m.run(10 * time.Second)
+	return lost
+}
+
+// wantLeft expects that the machines give up their cluster in time.
+func (s *site) wantLeft(within time.Duration, machines ...*machine) {
+	isMember := func(m *machine) bool { return m.isMember }
+	if !s.await(within, func() bool { return !slices.ContainsFunc(machines, isMember) }) {
+		s.t.Fatalf("[%v] %v is still a member of its old cluster", s.shape, machines[slices.IndexFunc(machines, isMember)])
+	}
+}
+
+// admit lets the machines join the cluster of m.
+func (m *machine) admit(machines ...*machine) {
+	for _, joiner := range machines {
+		m.change(func() { joiner.recoveries = m.recoveries })
+		m.must(joiner.daemon.Join(m.t.Context(), m.member.Address))
+		m.change(func() { joiner.isMember = true })
+		m.run(5 * time.Second)
+	}
+}
