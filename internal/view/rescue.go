@@ -16,7 +16,8 @@ func (s Status) adviseOnManualMove() (advice remedy.Advice) {
 	}
 	planned := slices.Clone(s.Addresses)
 	for i, ip := range s.Addresses {
-		if holder, isMember := s.Member(ip.Holder); isMember && !holder.ClientsFail {
+		// A holder that refuses this node is running, and its cluster would undo the move.
+		if holder, isMember := s.Member(ip.Holder); isMember && (!holder.ClientsFail || holder.Refuses) {
 			continue
 		}
 		target, found := s.findManualTarget(ip, planned)
