@@ -123,17 +123,12 @@ func (o RequestOptions) probeWithInvalidRequest(ctx context.Context, address str
 
 // suggestRequestRemedy returns a remedy to append to the text of err, or "" if err needs no explanation.
 func suggestRequestRemedy(err error) string {
-	var (
-		name    x509.HostnameError
-		unknown x509.UnknownAuthorityError
-		noTLS   tls.RecordHeaderError
-	)
 	switch {
-	case errors.As(err, &name):
+	case errors.As(err, &x509.HostnameError{}):
 		return "; set server_name to a name in the certificate"
-	case errors.As(err, &unknown):
+	case errors.As(err, &x509.UnknownAuthorityError{}):
 		return "; name its CA in ca_file, or set insecure: true"
-	case errors.As(err, &noTLS):
+	case errors.As(err, &tls.RecordHeaderError{}):
 		return "; does this port serve plain HTTP?"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), strings.Contains(err.Error(), "malformed HTTP"):
 		return "; does this port expect TLS, HTTP/2 or the PROXY protocol? A second, plain bind on 127.0.0.1 can be checked"
