@@ -50,7 +50,7 @@ func TestAddressesMoveConcurrently(t *testing.T) {
 		confirm := map[netip.Addr]time.Duration{}
 		for _, tr := range w.nodes["lb3"].replica.State().Transitions[2:] {
 			confirm[tr.IP] = tr.Stages.Confirm
-			if tr.From != "lb1" || tr.To != "lb2" || tr.Reason != "lb1 is in FAULT: haproxy; lb2 takes over" || tr.Stages.Claim > 100*time.Millisecond {
+			if tr.From != "lb1" || tr.To != "lb2" || tr.Reason != "the check haproxy failed on lb1" || tr.Stages.Claim > 100*time.Millisecond {
 				t.Errorf("%+v", tr)
 			}
 		}

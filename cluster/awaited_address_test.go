@@ -34,7 +34,7 @@ func TestWaitForAPublicAddressBecomesAFault(t *testing.T) {
 			t.Errorf("%s, with the note %q: %v", s.Health, s.Note(), s.Problems)
 		}
 		time.Sleep(30 * time.Second)
-		w.wantHealth("lb2", view.HealthWarning, "lb1 cannot write to the cloud, so another member does: this machine has no public address")
+		w.wantHealth("lb2", view.HealthWarning, "lb1 cannot write to the cloud: this machine has no public address")
 	})
 }
 
@@ -44,7 +44,7 @@ func TestStandbyThatWaitsForItsAddressHasTheVote(t *testing.T) {
 		w.transferAndLoseAddress(t, "lb2")
 		time.Sleep(30 * time.Second)
 		w.awaitPair("lb2", "lb1", 0)
-		w.wantHealth("lb1", view.HealthWarning, "lb1 waits for its new public address, and could not take over from a lost lb2")
+		w.wantHealth("lb1", view.HealthWarning, "lb1 waits for its new public address, and could not take over from a lost holder")
 		s.loseMachine("lb2")
 		time.Sleep(time.Minute)
 		w.cloud.fail("lb1", nil)

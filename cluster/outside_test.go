@@ -32,7 +32,7 @@ func TestCutOffHolderLosesTheAddress(t *testing.T) {
 				if s.LastMove().Code != fsm.ReasonCutOff || s.Health != view.HealthWarning || !hasProblem(s, view.PubliclyUnreachable) {
 					t.Errorf("last move %+v, problems %+v", s.LastMove(), s.Problems)
 				}
-				if _, err := w.leader().Transfer(t.Context(), "lb1", netip.Addr{}); err == nil || !strings.Contains(err.Error(), "clients would not reach lb1") {
+				if _, err := w.leader().Transfer(t.Context(), "lb1", netip.Addr{}); err == nil || !strings.Contains(err.Error(), "lb1 is unreachable from outside") {
 					t.Errorf("a transfer to lb1: %v", err)
 				}
 			})

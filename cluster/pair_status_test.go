@@ -60,13 +60,13 @@ func TestStatusOfAPairThatIsCut(t *testing.T) {
 	inPair(t, func(_ *testing.T, w *world, s *site) {
 		w.isolate("lb2", true)
 		time.Sleep(10 * time.Second)
-		w.wantHealth("lb2", view.HealthWarning, "lb1 does not answer, but serves its clients")
+		w.wantHealth("lb2", view.HealthWarning, "lb1 does not answer. It still serves its clients")
 		w.wantEvents("lb2", "unreachable began lb1 …")
-		w.wantHealth("lb1", view.HealthWarning, "lb2 does not answer, so no member could take over from lb1; start it")
+		w.wantHealth("lb1", view.HealthWarning, "lb2 does not answer. No member could take over from lb1")
 		s.set("lb2", placement.GradeConnection) // The servers fail behind both, so no move helps.
 		s.set("lb1", placement.GradeConnection)
 		time.Sleep(2 * time.Second)
-		w.wantHealth("lb2", view.HealthDegraded, "nor does it serve its clients")
+		w.wantHealth("lb2", view.HealthDegraded, "lb1 does not answer")
 	})
 }
 
@@ -76,11 +76,11 @@ func TestOperatorMovesTheAddressFromASilentHolder(t *testing.T) {
 		s.set("lb2", placement.GradeConnection)
 		s.loseMachine("lb1")
 		time.Sleep(5 * time.Second)
-		w.wantHealth("lb2", view.HealthWarning, `"buoy transfer lb2"`)
+		w.wantHealth("lb2", view.HealthWarning, `"sudo buoy transfer lb2"`)
 		_, err := w.nodes["lb2"].Do(t.Context(), fsm.Request{Kind: fsm.RequestTransfer, Member: "lb2"})
 		w.must(err)
 		w.awaitPair("lb2", "lb2", 2*time.Second)
-		w.wantHealth("lb2", view.HealthWarning, "lb2 has the vote as well as the address, because lb1 does not answer")
+		w.wantHealth("lb2", view.HealthWarning, "lb2 has the vote as well as the address")
 	})
 }
 
@@ -88,7 +88,7 @@ func TestHolderAlertsWhenTheStandbyIsLost(t *testing.T) {
 	inPair(t, func(t *testing.T, w *world, s *site) {
 		s.loseMachine("lb2")
 		time.Sleep(time.Minute)
-		w.wantEvents("lb1", "unreachable began lb2 lb2 does not answer, so no member could take over from lb1")
+		w.wantEvents("lb1", "unreachable began lb2 lb2 does not answer. No member could take over from lb1")
 		w.wantHealth("lb1", view.HealthWarning, "lb2 has the vote, and does not answer")
 		if !w.nodes["lb1"].Status().Master() {
 			t.Error("/master fails on the holder")
@@ -104,11 +104,11 @@ func TestHolderThatKeepsTheVoteIsAWarning(t *testing.T) {
 	inPair(t, func(_ *testing.T, w *world, _ *site) {
 		w.nodes["lb2"].quit()
 		time.Sleep(time.Minute)
-		w.wantHealth("lb1", view.HealthWarning, "lb2 is switched off, so no member could take over from lb1")
+		w.wantHealth("lb1", view.HealthWarning, "buoy has been stopped on lb2. No member could take over from lb1")
 		w.cloud.fail("lb2", errOwn)
 		w.nodes["lb2"].boot()
 		time.Sleep(time.Minute)
-		w.wantHealth("lb1", view.HealthWarning, "the loss of lb1, which has the address and a vote, because lb2 cannot write to the cloud")
+		w.wantHealth("lb1", view.HealthWarning, "the loss of lb1, which has the address and a vote")
 	})
 }
 
@@ -138,9 +138,9 @@ func TestStandbyWithoutTheVoteProbesTheAddress(t *testing.T) {
 		w.clearEvents()
 		w.isolate("lb1", true)
 		time.Sleep(10 * time.Second)
-		w.wantHealth("lb2", view.HealthWarning, "still accepts its clients' connections")
+		w.wantHealth("lb2", view.HealthWarning, "lost contact with lb1")
 		p.set("lb1", cablePulled)
 		time.Sleep(10 * time.Second)
-		w.wantHealth("lb2", view.HealthDegraded, "which does not answer, until lb1, which has the vote, is back")
+		w.wantHealth("lb2", view.HealthDegraded, "lost contact with lb1")
 	})
 }

@@ -95,7 +95,7 @@ func TestPauseReasons(t *testing.T) {
 		w.settles("lb2", 50*time.Millisecond)
 		time.Sleep(time.Second)
 		last := w.nodes["lb2"].Status().LastMove()
-		if last.Reason != "lb1 is in FAULT: haproxy; lb2 takes over" {
+		if last.Reason != "the check haproxy failed on lb1" {
 			t.Errorf("%+v", last)
 		}
 	})

@@ -7,7 +7,6 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
-	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // The history counts a failover from the first sign of its fault, and so do the waits for a holder in FAULT. Every node notes these
@@ -92,15 +91,5 @@ func (l *loop) measureDetection(id string, r fsm.Report, why fsm.Reason, now tim
 		return fsm.BrokenAfter + ageOf(signs.failsSince)
 	default:
 		return max(r.Detect, ageOf(signs.failsSince))
-	}
-}
-
-// describeCause returns the fault of the member called name, whose report is r, that is behind a move.
-func describeCause(name string, r fsm.Report, why fsm.Reason) string {
-	switch why.MoveCode() {
-	case fsm.ReasonFault, fsm.ReasonDegraded:
-		return view.DescribeCause(name, r, why.Failure)
-	default:
-		return ""
 	}
 }

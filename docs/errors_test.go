@@ -50,6 +50,7 @@ func readTexts(t *testing.T) map[string]bool {
 
 var (
 	firstColumn = regexp.MustCompile(`(?m)^\| (.+?) \| `)
+	tenses      = regexp.MustCompile(`\[([a-z ]+)\|[a-z ]+\]`) // as in fsm/sentences.go
 	placeholder = regexp.MustCompile(`"?(%[-+#0]*(\[\d+\])?[0-9.]*[a-zA-Z]|\{[a-z]+\}|\b[A-Z][A-Z0-9_]*\b)+"?`)
 )
 
@@ -91,7 +92,7 @@ func addTexts(said map[string]bool, path string) error {
 		switch e := n.(type) {
 		case *ast.BasicLit, *ast.BinaryExpr:
 			if text := textOf(e.(ast.Expr), constants); strings.ContainsFunc(text, unicode.IsSpace) {
-				said[shape(text)] = true
+				said[shape(tenses.ReplaceAllString(text, "$1"))] = true
 			}
 		}
 		return true

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -56,7 +57,7 @@ func newSite(ctx context.Context, t *testing.T, binary string, formed bool) *sit
 	check(w.Start(ctx))
 	if formed {
 		check(w.Form(ctx))
-		check(w.WaitState(ctx, "lb1", view.StateMaster))
+		check(sandboxtest.WaitState(ctx, w, "lb1", view.StateMaster))
 		check(sandbox.Poll(ctx, "all to be fit", s.allFit))
 	}
 	return s

@@ -26,8 +26,8 @@ func TestE2EBackendsMove(t *testing.T) {
 	s.reload("lb1", `server s1 127.0.0.1:1 check`, "server s1 SPARE check") // only the standbys miss the unused backend
 	s.begin("app", "api")
 
-	s.moves("the holder alone loses a site", move{"lb1", "lb2", "lb2 outranks 105>90; the holder is degraded: its clients miss app"}, s.servers["lb1 app"].Stop)
-	s.shows(view.HealthWarning, "lb1 could not serve app, which clients use on lb2")
+	s.moves("the holder alone loses a site", move{"lb1", "lb2", "lb1 could not serve backend app"}, s.servers["lb1 app"].Stop)
+	s.shows(view.HealthWarning, "lb1 cannot serve backend app, which clients use")
 
 	s.step("transfer it back", bound, func(ctx context.Context, _ *story) error {
 		out, err := s.w.Node("lb3").Buoy(ctx, "transfer", "lb1")
@@ -50,8 +50,8 @@ func TestE2EBackendsMove(t *testing.T) {
 		s.shows(view.HealthOK)
 	})
 
-	s.moves("a reload takes the servers of a site", move{"lb1", "lb2", "its clients miss api"}, func() { s.reload("lb1", `  server api1 .*\n`, "") })
-	s.moves("a reload closes the second port", move{"lb2", "lb3", "its clients miss port " + s.second}, func() {
+	s.moves("a reload takes the servers of a site", move{"lb1", "lb2", "could not serve backend api"}, func() { s.reload("lb1", `  server api1 .*\n`, "") })
+	s.moves("a reload closes the second port", move{"lb2", "lb3", "could not serve port " + s.second}, func() {
 		s.reload("lb2", `  bind \S+:`+s.second+`\n`, "")
 	})
 	s.calmly("a map is empty", "lb3", func() {
@@ -87,7 +87,7 @@ func TestE2EBackendsStay(t *testing.T) {
 	s.calmly("a tool writes backends without servers on the standbys", "lb1", func() {
 		s.reload("lb2", `(?s)backend app\n.*`, "backend app\nbackend api\nbackend unused\n")
 		s.reload("lb3", `  server app1`, "  #server app1")
-		s.shows(view.HealthWarning, "lb2 could not serve ap", "lb3 could not serve app,")
+		s.shows(view.HealthWarning, "lb2 cannot serve backend", "lb3 cannot serve backend app,")
 		s.reload("lb2", `(?s)backend app\n.*`, "backend app\n  server app1 SPARE check inter 300ms\nbackend api\n  server api1 SPARE check\n"+
 			"backend unused\n  server s1 127.0.0.1:1 check\n")
 		s.reload("lb3", `#server`, "server")
@@ -132,7 +132,7 @@ func TestE2EBackendsDownForAll(t *testing.T) {
 		// The first check of this server comes late, and until then HAProxy shows both as up.
 		s.reload("lb2", `(?s)  server app1 .*`, "  server app1 127.0.0.1:1 track watched/s1\nbackend api\n  server api1 SPARE check\n"+
 			"backend watched\n  server s1 127.0.0.1:1 check inter 60s\n")
-		s.shows(view.HealthDegraded, "which has no working server for app, and its clients get errors; start one")
+		s.shows(view.HealthDegraded, "has no working server for backend app")
 	})
 }
 
@@ -151,7 +151,7 @@ func TestE2EBackendsOneTrial(t *testing.T) {
 		s.reload(n.Name, `check inter 300ms`, "check inter 8s rise 1 observe layer7 error-limit 1 on-error mark-down")
 	}
 	s.begin("app", "api")
-	s.moves("the crawler comes", move{"lb1", "lb2", "its clients miss app"}, func() { s.visit("app?crawl") })
+	s.moves("the crawler comes", move{"lb1", "lb2", "could not serve backend app"}, func() { s.visit("app?crawl") })
 	s.calmly("it follows the address", "lb2", func() {
 		s.shows(view.HealthDegraded, "this failure has followed the address, so it must last for 10m0s")
 		s.w.Node("lb2").KillDaemon() // the next leader must know, too
@@ -173,7 +173,7 @@ func TestE2EBackendsDeadWithWeight(t *testing.T) {
 	s.must(err)
 	s.w.Node("lb1").HAProxy.Kill()
 	s.shows(view.HealthDegraded, "203.0.113.10 is on lb1, which has no working HAProxy")
-	s.moves("resume", move{"lb1", "lb2", "lb2 outranks 107>90"}, func() {
+	s.moves("resume", move{"lb1", "lb2", "lb1 could not serve"}, func() {
 		_, err := s.w.Node("lb1").Buoy(t.Context(), "resume")
 		s.must(err)
 	})
@@ -195,7 +195,7 @@ func TestE2EBackendsOfNewerHAProxy(t *testing.T) {
 		s.misses("lb1", "api", "unused")
 	})
 	s.shows(view.HealthOK)
-	s.moves("the site is unpublished", move{"lb1", "lb3", "its clients miss app"}, func() { s.admin("lb1", "unpublish backend app") })
+	s.moves("the site is unpublished", move{"lb1", "lb3", "could not serve backend app"}, func() { s.admin("lb1", "unpublish backend app") })
 }
 
 // TestE2EBackendsBesideThePreviousRelease: a lost site moves the address, whichever release leads.
@@ -208,9 +208,9 @@ func TestE2EBackendsBesideThePreviousRelease(t *testing.T) {
 	s := newSites(t, []int{110, 105, 100}, "")
 	s.w.Node("lb2").Binary = older
 	s.begin("app", "api")
-	s.moves("this build leads, and loses a site", move{"lb1", "lb2", "its clients miss api"}, s.servers["lb1 api"].Stop)
+	s.moves("this build leads, and loses a site", move{"lb1", "lb2", "could not serve backend api"}, s.servers["lb1 api"].Stop)
 	s.must(s.leads(t.Context(), "lb2"))
-	s.moves("the previous release leads, and loses another site", move{"lb2", "lb3", "its clients miss app"}, s.servers["lb2 app"].Stop)
+	s.moves("the previous release leads, and loses another site", move{"lb2", "lb3", "could not serve backend app"}, s.servers["lb2 app"].Stop)
 }
 
 // TestE2EOutdatedReleaseIsNamed: a member warns of a release that is older than the previous one, and says how to upgrade.
@@ -244,7 +244,7 @@ func TestE2EBackendsLarge(t *testing.T) {
 		s.edit(n.ConfigFile(), `      monitor: .*\n`, "")
 	}
 	s.begin("app", "api")
-	s.moves("the holder alone loses a site", move{"lb1", "lb3", "its clients miss app"}, s.servers["lb1 app"].Stop)
+	s.moves("the holder alone loses a site", move{"lb1", "lb3", "could not serve backend app"}, s.servers["lb1 app"].Stop)
 	for _, n := range s.w.Nodes() {
 		if strings.Contains(n.LogTail(1<<20), "this node cannot hold the address") {
 			t.Errorf("%s was in FAULT", n.Name)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 )
 
 func killDaemon(name string) func(context.Context, *story) error {
@@ -26,7 +27,7 @@ func TestE2EKilledDaemon(t *testing.T) {
 	s := newStory(t, []int{150, 100, 50}, true)
 	s.formWithLongTimers()
 
-	s.told("kill -9 the holder's daemon", bound, killDaemon("lb1"), move{"lb1", "lb2", "the daemon of lb1 has stopped"})
+	s.told("kill -9 the holder's daemon", bound, killDaemon("lb1"), move{"lb1", "lb2", "buoy was not running on lb1"})
 	s.told("start the daemon again: preempting", bound, startDaemon("lb1"), move{"lb2", "lb1", outranks})
 }
 
@@ -42,7 +43,7 @@ func TestE2EFaults(t *testing.T) {
 	s.told("hang HAProxy on the holder", bound, func(_ context.Context, s *story) error {
 		s.w.Node("lb1").HAProxy.Signal(syscall.SIGSTOP)
 		return nil
-	}, move{"lb1", "lb2", "lb1 is in FAULT"})
+	}, move{"lb1", "lb2", "HAProxy on lb1 hung"})
 	s.told("resume HAProxy", bound, func(_ context.Context, s *story) error {
 		s.w.Node("lb1").HAProxy.Signal(syscall.SIGCONT)
 		return nil
@@ -53,7 +54,7 @@ func TestE2EFaults(t *testing.T) {
 		if err := s.w.MoveAddressAway(); err != nil {
 			return err
 		}
-		if _, err := s.w.WaitHolder(ctx, "lb1"); err != nil {
+		if _, err := sandboxtest.WaitHolder(ctx, s.w, "lb1"); err != nil {
 			return err
 		}
 		return s.leads(ctx, "lb2")
@@ -63,7 +64,7 @@ func TestE2EFaults(t *testing.T) {
 		return s.leads(ctx, "lb1")
 	}, "lb1")
 
-	s.told("add a fourth node of the highest priority", 2*bound, addNode(200), move{"lb1", "lb4", "lb4 outranks 200>150"})
+	s.told("add a fourth node of the highest priority", 2*bound, addNode(200), move{"lb1", "lb4", "lb4 has the higher priority (200)"})
 	s.step("restart all daemons at once", 2*bound, restartAll, "lb4")
 	s.votersAre(4)
 	s.step("lose the quorum and regain it", 2*bound, loseQuorum, "lb1")
@@ -102,7 +103,7 @@ func stopDaemonServed(name string) func(context.Context, *story) error {
 		if err := s.w.Node(name).Daemon.Stop(ctx); err != nil {
 			return err
 		}
-		if _, err := s.w.WaitHolder(ctx, "lb2"); err != nil {
+		if _, err := sandboxtest.WaitHolder(ctx, s.w, "lb2"); err != nil {
 			return err
 		}
 		if err := traffic.WaitServed(ctx); err != nil {

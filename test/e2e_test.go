@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -26,7 +27,7 @@ func startHAProxy(name string) func(context.Context, *story) error {
 	return func(ctx context.Context, s *story) error { return s.w.Node(name).StartHAProxy(ctx) }
 }
 
-const outranks = "lb1 outranks 150>100"
+const outranks = "lb1 has the higher priority (150)"
 
 // TestEndToEnd is the failover of the quick suite, with real daemons and real HAProxies: the address follows a healthy
 // HAProxy, and is taken back from a stranger.
@@ -34,7 +35,7 @@ func TestEndToEnd(t *testing.T) {
 	s := &story{T: t, w: newWorld(t, testutil.Buoy(t), []int{150, 100, 50}, true)}
 	s.formWithLongTimers()
 
-	s.told("kill HAProxy on the holder", bound, killHAProxy("lb1"), move{"lb1", "lb2", "lb1 is in FAULT"})
+	s.told("kill HAProxy on the holder", bound, killHAProxy("lb1"), move{"lb1", "lb2", "HAProxy was not running on lb1"})
 	s.told("start HAProxy again: preempting", bound, startHAProxy("lb1"), move{"lb2", "lb1", outranks})
 
 	s.told("steal the address", verifyBound, steal, move{"199", "lb1", "had been moved away"})
@@ -56,7 +57,7 @@ func steal(ctx context.Context, s *story) error {
 	if err := s.w.MoveAddressAway(); err != nil {
 		return err
 	}
-	if _, err := s.w.WaitHolder(ctx, "lb1"); err != nil {
+	if _, err := sandboxtest.WaitHolder(ctx, s.w, "lb1"); err != nil {
 		return err
 	}
 	if writes := len(s.w.Cloud.Writes(time.Time{})) - before; writes != 1 {

@@ -36,7 +36,7 @@ func TestFiguresLargeConfiguration(t *testing.T) {
 			<-time.After(time.Minute)        // until the demand is complete
 			s.measureAtRest(time.Minute)
 			began := time.Now()
-			s.moves("lose the site", move{"lb1", "lb2", "its clients miss app"}, s.servers["lb1 app"].Stop)
+			s.moves("lose the site", move{"lb1", "lb2", "could not serve backend app"}, s.servers["lb1 app"].Stop)
 			if took := time.Since(began).Round(time.Second); took > 30*time.Second {
 				t.Errorf("a lost site moves the address after %v", took)
 			} else {

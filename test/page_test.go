@@ -50,10 +50,10 @@ func TestE2EStatusPage(t *testing.T) {
 
 	s.w.Node("lb1").HAProxy.Kill()
 	live.until(headline("lb2"))
-	live.until("document.querySelector('[role=status]').textContent.startsWith('warning: 203.0.113.10 is on lb2')")
+	live.until("document.querySelector('[role=status]').textContent.startsWith('warning: Clients are served by lb2')")
 	live.until("document.querySelector('h3').textContent.startsWith('lb1 → lb2')")
 	live.until(serviceRow("app", "serves cannot serves"))
-	live.until("document.querySelector('.fact').textContent === 'HAProxy is not running on lb1'")
+	live.until("document.querySelector('.fact').textContent === 'HAProxy is not running on lb1.'")
 	live.until("document.querySelector('code').textContent === 'sudo systemctl start haproxy'")
 	if screenshots {
 		takeScreenshot(s, live, "status-page.png", "light")
@@ -72,7 +72,7 @@ func TestE2EStatusPage(t *testing.T) {
 	s.step("start the daemon again", bound, startDaemon("lb3"), "lb2")
 	live.until("!document.querySelector('[role=alert]').checkVisibility()")
 	live.until("!window.old") // it has loaded the page of the new release
-	live.until("document.title.startsWith('warning: 203.0.113.10 is on lb2')")
+	live.until("document.title.startsWith('warning: Clients are served by lb2')")
 	plain.until(headline("lb2")) // it has loaded anew by itself
 	if screenshots {
 		lb1 := s.w.Node("lb1")
@@ -80,14 +80,14 @@ func TestE2EStatusPage(t *testing.T) {
 		live.until(headline("lb1"))
 		s.must(lb1.StartBridge(t.Context()))
 		lb1.HAProxy.Kill()
-		live.until("document.querySelector('.headline').textContent.includes('through the bridge')")
+		live.until("document.querySelector('.headline').textContent.includes('The bridge relays')")
 		takeScreenshot(s, live, "status-page-bridge.png", "light")
 	}
 }
 
 // headline is true on a page that says that the named node holds the address.
 func headline(holder string) string {
-	return "document.querySelector('h1').textContent === '" + sandbox.Address.String() + " is on " + holder + "'"
+	return "document.querySelector('.headline').textContent.includes('" + sandbox.Address.String() + " is on " + holder + "')"
 }
 
 // serviceRow is true on a page whose table of backends has these cells for the named backend.

@@ -25,7 +25,7 @@ func TestE2EReload(t *testing.T) {
 	s.told("raise a priority: preempting", bound, func(_ context.Context, s *story) error {
 		defer s.w.Node("lb2").Daemon.Signal(syscall.SIGHUP)
 		return editConfig(s.w.Node("lb2"), "priority: 100", "priority: 200")
-	}, move{"lb1", "lb2", "lb2 outranks 200>150"})
+	}, move{"lb1", "lb2", "lb2 has the higher priority (200)"})
 
 	s.step("replace the holder's checks", 2*bound, func(ctx context.Context, s *story) error {
 		lb2 := s.w.Node("lb2")

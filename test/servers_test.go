@@ -92,7 +92,7 @@ func TestE2EServers(t *testing.T) {
 			return err
 		}
 		return server.Close()
-	}, move{"lb1", "lb2", "lb2 outranks 105>90"})
+	}, move{"lb1", "lb2", "serve"})
 
 	s.unmoved("restart the daemon of lb1, which still has no server", "lb2", func(ctx context.Context, s *story) error {
 		s.w.Node("lb1").KillDaemon()
@@ -105,7 +105,7 @@ func TestE2EServers(t *testing.T) {
 	s.told("start the servers", bound, func(_ context.Context, s *story) (err error) {
 		server, err = net.Listen("tcp", app)
 		return err
-	}, move{"lb2", "lb1", "lb1 outranks 110>105"})
+	}, move{"lb2", "lb1", "lb1 has the higher priority (110)"})
 }
 
 // unmoved does something and expects the address to stay on holder, without a write, while it is confirmed twice.

@@ -21,6 +21,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/testutil"
@@ -72,7 +73,7 @@ func TestSoak(t *testing.T) {
 	s.soak("restarts", func(ctx context.Context, _ int) {
 		s.must(lb3.Daemon.Stop(ctx))
 		s.must(lb3.StartDaemon(ctx))
-		s.must(s.w.WaitState(ctx, "lb3", view.StateBackup))
+		s.must(sandboxtest.WaitState(ctx, s.w, "lb3", view.StateBackup))
 	})
 	s.must(sandbox.Poll(s.withBound(3*bound), "each daemon to be small at rest", s.checkSmall))
 	for _, n := range s.w.Nodes() {

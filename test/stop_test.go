@@ -12,6 +12,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -32,12 +33,12 @@ func TestE2EStop(t *testing.T) {
 	mend := s.w.Cloud.Inject(dotest.Fault{Effect: dotest.Hang})
 	_, err := lb1.Buoy(ctx, "init")
 	s.must(err)
-	s.must(s.w.WaitState(ctx, "lb1", view.StateClaiming))
+	s.must(sandboxtest.WaitState(ctx, s.w, "lb1", view.StateClaiming))
 	s.stops(lb1, "alone, and the cloud hangs")
 	mend()
 
 	s.must(s.w.Start(ctx))
-	s.must(s.w.WaitState(ctx, "lb1", view.StateMaster))
+	s.must(sandboxtest.WaitState(ctx, s.w, "lb1", view.StateMaster))
 	for _, n := range []*sandbox.Node{lb2, lb3} {
 		_, err := n.Buoy(ctx, "join", lb1.Address)
 		s.must(err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
@@ -84,10 +85,10 @@ func (s *story) step(name string, bound time.Duration, do func(ctx context.Conte
 		if err := do(ctx, s); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.w.WaitHolder(ctx, holder); err != nil {
+		if _, err := sandboxtest.WaitHolder(ctx, s.w, holder); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.w.WaitState(ctx, holder, view.StateMaster); err != nil {
+		if err := sandboxtest.WaitState(ctx, s.w, holder, view.StateMaster); err != nil {
 			t.Fatal(err)
 		}
 		t.Logf("%s is master after %v", holder, time.Since(began).Round(time.Millisecond))

@@ -103,7 +103,7 @@ func (c *credentialCache) fetchKeys(ctx context.Context) (roleKeys, error) {
 	role, _, _ := strings.Cut(roles, "\n")
 	if errors.Is(err, errNotInMetadata) || (err == nil && role == "") {
 		noRole := fmt.Errorf("this instance has no IAM role%.0w", assigner.ErrNoRights)
-		return roleKeys{}, &assigner.Error{Class: assigner.Own, Err: remedy.Add(noRole, "attach a role with the policy that %s prints", remedy.Doctor)}
+		return roleKeys{}, &assigner.Error{Class: assigner.Own, Err: remedy.Add(noRole, "attach a role with the policy that this command prints: %s", remedy.Doctor)}
 	}
 	if err != nil {
 		return roleKeys{}, err

@@ -19,7 +19,7 @@ import (
 const maxSkew = 4 * time.Minute
 
 // askForPolicy is the remedy for missing rights. The policy itself is too long for a status.
-const askForPolicy = `give the instance's role the policy that "sudo buoy doctor" prints`
+const askForPolicy = "give the instance's role the policy that this command prints: %s"
 
 // errSignAgain is part of a refusal that a new signature will probably end.
 var errSignAgain = errors.New("the next request has a new signature")
@@ -58,7 +58,7 @@ func (p *Provider) explainRefusal(ctx context.Context, resp *http.Response, text
 		out.Class, e.Reason = assigner.Shared, nil
 	case code == "UnauthorizedOperation", code == "AccessDenied":
 		e.Message = "" // It is an encoded text of a thousand letters.
-		own(remedy.Add(fmt.Errorf("the instance's role lacks ec2:%s%.0w", sent.action, assigner.ErrNoRights), askForPolicy))
+		own(remedy.Add(fmt.Errorf("the instance's role lacks ec2:%s%.0w", sent.action, assigner.ErrNoRights), askForPolicy, remedy.Doctor))
 	case isAboutSignature(code), code == "" && resp.StatusCode == http.StatusUnauthorized:
 		e.Message = "" // It may quote the signed request, with the session token.
 		out.Class, e.Reason = p.explainSignature(ctx, sent)

@@ -1,25 +1,29 @@
 package events
 
 import (
+	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // FaultRecord has the last faults that this node has seen. It is not in the log, because some faults leave the cluster without a
 // leader. It is safe for concurrent use.
 type FaultRecord struct {
-	changed chan struct{}
+	changed, leaderless chan struct{}
 
-	mu     sync.Mutex
-	faults []view.Fault // the oldest first
+	mu       sync.Mutex
+	faults   []view.Fault   // the oldest first
+	inquired []view.Finding // what the last inquiry has found since the leader was lost
 }
 
 // NewFaultRecord returns a record that begins with these faults, all of which have ended.
 func NewFaultRecord(past []view.Fault) *FaultRecord {
-	return &FaultRecord{faults: past, changed: make(chan struct{}, 1)}
+	return &FaultRecord{faults: past, changed: make(chan struct{}, 1), leaderless: make(chan struct{})}
 }
 
 // List returns the faults, the oldest first.
@@ -32,58 +36,102 @@ func (r *FaultRecord) List() []view.Fault {
 // Changed gets a value after a fault has begun or ended.
 func (r *FaultRecord) Changed() <-chan struct{} { return r.changed }
 
-// update begins a fault for each of the findings that is new, and ends the faults that have no finding any more.
-func (r *FaultRecord) update(current []view.Finding, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	isChanged := false
+// Inquire calls status now and then while this node has no leader, and records the result, until ctx ends. Only the cloud and the
+// other members can tell such a node whether it is isolated, or the site is down.
+func (r *FaultRecord) Inquire(ctx context.Context, status func(context.Context) view.Status) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.leaderless:
+		}
+		if s := status(ctx); s.Raft.Leader == "" {
+			r.mu.Lock()
+			r.inquired = s.ListLeaderlessFaults()
+			r.mu.Unlock()
+		}
+		_ = clock.Sleep(ctx, inquiryInterval) // The loop ends with ctx.
+	}
+}
+
+// inquiryInterval spares the cloud's API.
+const inquiryInterval = 10 * time.Second
+
+// update begins each of the current faults that is new, and ends the faults that are not among them. isInSight reports whether this
+// node can know that a fault is over. The caller has the lock.
+func (r *FaultRecord) update(current []view.Fault, isInSight func(view.Fault) bool, now time.Time) {
 	for i, old := range r.faults {
-		isSame := func(f view.Finding) bool { return f.Code == old.Code && f.Member == old.Member }
-		if old.Until == nil && !slices.ContainsFunc(current, isSame) {
-			r.faults[i].Until, isChanged = new(now.UTC()), true
+		if old.Until == nil && !slices.ContainsFunc(current, func(f view.Fault) bool { return isSameRecord(f, old) }) {
+			r.faults[i].Until, r.faults[i].AtLeast = new(now.UTC()), !isInSight(old)
+			signal(r.changed)
 		}
 	}
 	r.faults = slices.DeleteFunc(r.faults, isBriefAndHarmless)
 	for _, f := range current {
-		fault := view.NewFault(f, now)
-		switch i := slices.IndexFunc(r.faults, fault.Continues); {
+		switch i := slices.IndexFunc(r.faults, func(old view.Fault) bool { return isSameRecord(f, old) }); {
 		case i < 0:
-			r.faults, isChanged = append(r.faults[max(0, len(r.faults)-view.MaxFaults+1):], fault), true
+			r.faults = append(r.faults[max(0, len(r.faults)-view.MaxFaults+1):], f)
+			signal(r.changed)
 		case r.faults[i].Until != nil:
-			r.faults[i].Until, isChanged = nil, true
+			r.faults[i].Until, r.faults[i].AtLeast = nil, false
+			signal(r.changed)
 		}
 	}
-	if isChanged {
-		select {
-		case r.changed <- struct{}{}:
-		default: // The last change has not been taken yet.
-		}
+}
+
+// signal sends to c, unless that would block.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
+}
+
+// isSameRecord reports whether f continues old, with the same cause and severity. The output of a check, after a colon, may differ.
+// An outage that has ended does not continue, because clients were served in between.
+func isSameRecord(f, old view.Fault) bool {
+	cause, _, _ := strings.Cut(f.Fact, ": ")
+	mayContinue := old.Until == nil || old.Health != view.HealthDegraded
+	return mayContinue && f.Continues(old) && f.Code == old.Code && f.Health == old.Health && strings.HasPrefix(old.Fact, cause)
 }
 
 // isBriefAndHarmless reports whether f has harmed nobody, and has ended within a second. A new leader takes a moment to hear from the members.
 func isBriefAndHarmless(f view.Fault) bool {
-	return f.Until != nil && f.Until.Sub(f.At) < time.Second && f.Code.Meaning().Harm >= view.NextFault
+	return f.Until != nil && f.Until.Sub(f.At).Abs() < time.Second && (f.Code == view.Unanswered || f.Code == view.PubliclyUnreachable || f.Code == view.CannotWrite)
 }
 
-// recordFaults updates the record with what this node knows for certain: a leader knows all members, and any other node only itself
-// and whether it has a leader.
+// recordFaults updates the record with what this node knows for certain. A leader knows all members. Any other node knows its own
+// checks, and what Inquire has found.
 func (c *Changes) recordFaults(s view.Status, leads bool) {
-	if c.Faults == nil {
+	r, now := c.Faults, time.Now()
+	if r == nil {
 		return
 	}
-	var current []view.Finding
-	for _, f := range s.ShownProblems() {
-		isOwn := f.Member == s.Self && f.Code == view.FailedCheck
-		if f.Code == view.NoLeader && f.Member == "" { // The others may have a leader, and serve the clients.
-			f = view.NewFinding(view.NoLeader, s.Self+" has no leader").About(s.Self)
-		}
-		isKnown := leads || isOwn || (c.leaderLost && (f.Member == s.Self || f.Code == view.NoLeader))
-		if isKnown && f.Code.Meaning().IsFault && !isJoining(s, f.Member) {
-			current = append(current, f)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c.leaderLost {
+		signal(r.leaderless)
+	} else {
+		r.inquired = nil
+	}
+	known := s.ShownProblems()
+	if !leads {
+		isHearsay := func(f view.Finding) bool { return f.Member != s.Self || f.Code != view.FailedCheck }
+		r.inquired = slices.DeleteFunc(r.inquired, func(f view.Finding) bool { // This node sees at once when its own outage ends.
+			return f.Member == s.Self && f.Code != view.NoLeader && !slices.ContainsFunc(s.Problems, f.HasSameText)
+		})
+		known = append(slices.DeleteFunc(slices.Clone(s.Findings), isHearsay), r.inquired...)
+	}
+	var current []view.Fault
+	for _, f := range known {
+		if f.Topic != "" && !isJoining(s, f.Member) {
+			current = append(current, view.NewFault(f, s.Self, now))
 		}
 	}
-	c.Faults.update(current, time.Now())
+	r.update(current, func(f view.Fault) bool {
+		m, _ := s.Member(f.Member)
+		return f.Code == view.NoLeader || m.ID == s.Self || (leads && m.State != view.StateUnreachable)
+	}, now)
 }
 
 // isJoining reports whether the member called name is not a full member yet.

@@ -10,21 +10,28 @@ import (
 
 func TestFaultRecordIsSmall(t *testing.T) {
 	r, now := NewFaultRecord(nil), time.Now()
+	update := func(found []view.Finding, now time.Time) {
+		var current []view.Fault
+		for _, f := range found {
+			current = append(current, view.NewFault(f, "lb1", now))
+		}
+		r.update(current, func(view.Fault) bool { return true }, now)
+	}
 	crash := []view.Finding{view.NewFinding(view.FailedCheck, "HAProxy is not running on lb1").About("lb1")}
 	for range 10 { // A fault that flaps is one fault.
-		r.update(crash, now)
-		r.update(nil, now.Add(time.Second))
+		update(crash, now)
+		update(nil, now.Add(time.Second))
 		now = now.Add(2 * time.Second)
 	}
 	if got := r.List(); len(got) != 1 || got[0].FormatLength() != "19s" {
 		t.Fatalf("%+v", got)
 	}
 	<-r.Changed()
-	if r.update(nil, now); len(r.Changed()) > 0 {
+	if update(nil, now); len(r.Changed()) > 0 {
 		t.Error("the record changes at rest")
 	}
 	for i := range 3 * view.MaxFaults {
-		r.update([]view.Finding{view.NewFinding(view.Unanswered, "lost").About(fmt.Sprint("lb", i))}, now.Add(time.Duration(i)*time.Second))
+		update([]view.Finding{view.NewFinding(view.Unanswered, "lost").About(fmt.Sprint("lb", i))}, now.Add(time.Duration(i)*time.Second))
 	}
 	if got := r.List(); len(got) != view.MaxFaults || got[len(got)-1].Until != nil {
 		t.Errorf("%d faults, the last: %+v", len(got), got[len(got)-1])

@@ -108,7 +108,7 @@ func (m *Manager) WarnIfRestored(c fsm.Contact) {
 		return
 	}
 	f := view.NewFinding(view.CopiedData, c.Name+" has lost entries that it had applied, as if its data directory had been restored from a backup").
-		Advise("stop buoy there, move the data directory away, start buoy, and run %s with the address of another member",
+		Advise("stop buoy there, move the data directory away, start buoy, and join with the address of another member: %s",
 			remedy.Command("buoy join --replace ADDR"))
 	m.Warnings.Add(c.ID+" restored", f.About(c.Name), restoreWarningLifetime)
 	m.Log.Warn("a member has lost entries that it had applied", "member", c.Name, "last", c.LastIndex, "applied", before.AppliedIndex)

@@ -86,7 +86,7 @@ func (w *Watcher) detectFault(ip netip.Addr, h *kernelHistory, now time.Time) st
 	needsRoute := h.hadRoute || (!programAdds && !ip.IsPrivate())
 	switch {
 	case errors.Is(err, network.ErrNoRoute) && needsRoute:
-		return "it has no " + familyName(ip) + " route to the internet"
+		return "no " + familyName(ip) + " route to the internet"
 	case err != nil:
 		return ""
 	case !route.Carrier && (needsRoute || !ip.IsPrivate()):

@@ -56,7 +56,7 @@ func faultOf(w *Watcher, now time.Time) fsm.KernelFault {
 }
 
 func TestWhatCountsAsAKernelFault(t *testing.T) {
-	const noAddress, noRoute = "10.17.0.5 is on no interface", "it has no IPv4 route to the internet"
+	const noAddress, noRoute = "10.17.0.5 is on no interface", "no IPv4 route to the internet"
 	cloud, hook := Options{}, Options{Settings: Settings{HookRuns: true}}
 	program, layer2 := Options{Carrying: CarriedByProgram}, Options{Carrying: CarriedByBuoy}
 	for name, c := range map[string]struct {

@@ -94,7 +94,7 @@ func printFindings(cmd *cobra.Command, n doctor.Node, asJSON bool) error {
 // printForPeople prints the findings that are not hidden, and counts them. status is that of the daemon, if it answers.
 func printForPeople(out io.Writer, cfg *config.Config, status view.Status, all []doctor.Finding) {
 	if len(status.Members) > 0 {
-		output.Summary(out, status)
+		output.Entry(out, "", status.Verdict()+"\n")
 	}
 	count := map[string]int{}
 	for _, f := range all {

@@ -20,6 +20,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -47,7 +48,7 @@ func newDoctorTest(t *testing.T) *doctorTest {
 	p.must(p.lb2.StartDaemon(t.Context()))
 	_, err = p.lb2.Buoy(t.Context(), "init")
 	p.must(err)
-	_, err = p.cluster.WaitHolder(t.Context(), "lb2")
+	_, err = sandboxtest.WaitHolder(t.Context(), p.cluster, "lb2")
 	p.must(err)
 	p.reset()
 	return p

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -71,7 +70,10 @@ func (c *historyCommand) run(cmd *cobra.Command, client *api.Local) error {
 	if err != nil {
 		return err
 	}
-	events := c.selectEvents(past)
+	events := past.Events(c.since)
+	if c.newest > 0 {
+		events = events[max(0, len(events)-c.newest):]
+	}
 	moves := []view.Transition{}
 	for _, e := range events {
 		if e.Move != nil {
@@ -107,28 +109,6 @@ func (c *historyCommand) fetchTimeline(ctx context.Context, client *api.Local) (
 	}
 	past, err := client.Timeline(ctx)
 	return view.Timeline{Moves: past.Moves}, err
-}
-
-// selectEvents returns the moves and faults that the flags select, the oldest first.
-func (c *historyCommand) selectEvents(past view.Timeline) []output.Event {
-	events := []output.Event{}
-	for _, m := range past.Moves {
-		if !m.At.Before(c.since) {
-			events = append(events, output.Event{At: m.At, Move: &m})
-		}
-	}
-	for _, f := range past.Faults {
-		if f.Until == nil || !f.Until.Before(c.since) {
-			events = append(events, output.Event{At: f.At, Fault: &f})
-		}
-	}
-	if c.withFaults { // Moves alone stay in the order of the log, whatever the leaders' clocks have said.
-		slices.SortStableFunc(events, func(a, b output.Event) int { return a.At.Compare(b.At) })
-	}
-	if c.newest > 0 {
-		events = events[max(0, len(events)-c.newest):]
-	}
-	return events
 }
 
 // parseSince parses the value of --since: a time, or a duration before now. A time of day without a date means its most

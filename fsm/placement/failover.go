@@ -32,13 +32,13 @@ func (p *placer) replaceHolder(a Address, holder Candidate, why fsm.Reason) Plac
 	// A grace period is for a holder that clients reach. An open order shows that a former leader knew of a fault.
 	isReached := !a.Away && a.Reach.CutOff == "" && a.Reach.Suspected == ""
 	if graceEnd.After(p.now) && isReached && (a.Ordered == "" || graceCode != fsm.ReasonRestarting) {
-		stay.Reason = fsm.Reason{Code: graceCode, Detail: why.String(), Delay: delay}
+		stay.Reason = fsm.Reason{Code: graceCode, Holder: why.Member, Delay: delay}
 		stay.Until, stay.Next = graceEnd, graceEnd
 		return stay
 	}
 	// The standby of a pair is a majority by itself, also if it is the member that is cut off.
 	if why.Code == fsm.ReasonUnreachable && p.IsPair() && !holder.Comparison.MoveHelps() && !a.Away {
-		stay.Reason = fsm.Reason{Code: fsm.ReasonMayServe, Detail: why.String()}
+		stay.Reason = fsm.Reason{Code: fsm.ReasonMayServe, Holder: why.Member}
 		return stay
 	}
 	targets := p.rankTargets(a)
@@ -48,18 +48,20 @@ func (p *placer) replaceHolder(a Address, holder Candidate, why fsm.Reason) Plac
 		return stay
 	}
 	if len(targets) == 0 {
-		stay.Reason = fsm.Reason{Code: fsm.ReasonNoneEligible, Cause: why.Code, Detail: why.String()}
+		stay.Reason = fsm.Reason{Code: fsm.ReasonNoneEligible, Cause: why.Code, Holder: why.Member}
 		stay.Stranded = true
 		return stay
 	}
 	best := p.chooseReplacement(a, holder, targets)
 	deadline := recoveryDeadline(a, holder, targets)
 	if why.Code == fsm.ReasonFault && deadline.After(p.now) {
-		stay.Reason = fsm.Reason{Code: fsm.ReasonWaiting, Detail: why.String(), Flaps: len(a.Flaps)}
+		stay.Reason = fsm.Reason{Code: fsm.ReasonWaiting, Holder: why.Member, Flaps: len(a.Flaps)}
 		stay.Until, stay.Next = deadline, deadline
 		return stay
 	}
-	move := fsm.Reason{Code: fsm.ReasonIneligible, Cause: why.Code, Detail: why.String(), Member: best.displayName()}
+	move := why
+	move.Code, move.Cause = fsm.ReasonIneligible, why.Code
+	move.Holder, move.Member = why.Member, best.displayName()
 	if why.Code == fsm.ReasonFault && holder.Report.OnlyHangs() {
 		move.Failure.Symptom = fsm.SymptomHang
 	}

@@ -30,15 +30,13 @@ func (e *reachEvaluator) evaluateHolder(r *Reach, holder Candidate) {
 	switch fault := e.lastingKernelFault(holder); {
 	case fault != "":
 		r.CutOff, r.MoveMayHelp = fault, true
-	case len(lost) > 0 && visits == fsm.VisitsHidden:
-		r.Suspected = describeLostProbes(lost) + ", and buoy cannot see the connections of a balancer in a container"
-	case len(lost) > 0 && visits == fsm.VisitsOld:
-		r.Suspected = describeLostProbes(lost) + ", and no new client has come since, but it has had clients in the last minute"
+	case len(lost) > 0 && (visits == fsm.VisitsHidden || visits == fsm.VisitsOld):
+		r.Suspected = describeLostProbes(lost)
 	case len(lost) > 0 && visits != "":
-		r.CutOff = describeLostProbes(lost) + ", and no client arrives"
+		r.CutOff = describeLostProbes(lost)
 		r.MoveMayHelp = !e.isFaultUpstream(holder, lost)
 	case e.awaitsAnswerAfterTrial(holder) && !visits.OverruleProbes():
-		r.CutOff = "it has not answered since it was moved there"
+		r.CutOff = CutOffAndMoved
 	}
 }
 
@@ -127,10 +125,10 @@ func (e *reachEvaluator) awaitsAnswerAfterTrial(holder Candidate) bool {
 func describeLostProbes(lost []fsm.Proof) string {
 	for _, p := range lost {
 		if p.Kind != fsm.ProbeAPIFromFloatingIP {
-			return fmt.Sprintf("no member gets an answer at port %d", p.Port)
+			return fmt.Sprintf("no answer on port %d", p.Port)
 		}
 	}
-	return "connections from the address to the cloud's API get no answer"
+	return "no answer to connections from the floating IP"
 }
 
 // proofEntries returns the commands that bring the proofs in the log up to date. v must come from judgeReach.

@@ -137,6 +137,10 @@ func (p *placer) defendHolder(a Address, holder Candidate, stay Placement) Place
 			continue
 		}
 		if !r.due.IsZero() && !r.due.After(p.now) {
+			r.why.Holder = holder.displayName()
+			if failed := holder.Report.WorstCheck(); r.why.Code == fsm.ReasonDegraded {
+				r.why.Detail, r.why.CheckCause = failed.Name, failed.Cause
+			}
 			if r.why.Code == fsm.ReasonDegraded && holder.Report.OnlyHangs() {
 				r.why.Failure = fsm.Failure{Symptom: fsm.SymptomHang}
 			}

@@ -129,13 +129,13 @@ func (p *placer) findObjection(holder, c Candidate, compared serviceComparison) 
 	wouldKeep := len(compared.lacking) == 0 || c.withSoftWeight().effectivePriority() >= holder.effectivePriority()
 	switch {
 	case there != nil && there.Dead && !compared.isHolderDead:
-		why.Code, why.Detail = fsm.ReasonLacks, "a working HAProxy"
+		why.Code, why.Detail = fsm.ReasonLacks, "any request"
 	case compared.isHolderDead, holder.countOtherFailures() > c.countOtherFailures() && wouldKeep:
 		return fsm.Reason{}, false
 	case p.findGain(holder, c, compared, holder.Excuse.Failure) < p.findGain(holder, c, compared, fsm.Failure{}):
 		why.Code = fsm.ReasonExcused
 	case len(compared.lacking) > 0:
-		why.Code, why.Detail = fsm.ReasonLacks, fsm.ListNames(backendNames(compared.lacking), len(compared.lacking))
+		why.Code, why.Detail = fsm.ReasonLacks, fsm.ListBackends(backendNames(compared.lacking))
 	case p.isStarved(c):
 		why.Code, why.Detail = fsm.ReasonLacks, ownRequestName
 	case holder.isLoweredAgainst(c):

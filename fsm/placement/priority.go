@@ -40,11 +40,11 @@ func Eligible(c Candidate) (bool, fsm.Reason) {
 	case c.Report == nil:
 		why.Code = fsm.ReasonNoReport
 	case c.Report.Health == fsm.HealthFault: //lab:fault
-		why.Code, why.Detail = fsm.ReasonFault, c.Report.DescribeFaults()
+		why.Code, why.Detail, why.CheckCause = fsm.ReasonFault, c.Report.DescribeFaults(), c.Report.WorstCheck().Cause
 	case c.Report.Health != fsm.HealthOK && c.Report.Health != fsm.HealthDegraded: //lab:unknown-health
 		why.Code = fsm.ReasonHealthUnknown
 	case c.Report.ClaimFault != "" && !c.Report.CanHold:
-		why.Code, why.Detail = fsm.ReasonClaimFault, c.Report.ClaimFault
+		why.Code, why.Detail = fsm.ReasonClaimFault, c.Report.ClaimFact()
 	default:
 		why.Code = fsm.ReasonEligible
 	}

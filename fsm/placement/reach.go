@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -29,6 +30,9 @@ type Reach struct {
 // CutOffAndMoving is the CutOff of an address that is on its way from a holder that clients do not reach. The address stays
 // cut off until its new holder has been judged, so that no alert ends in the middle of the move.
 const CutOffAndMoving = "it is moving to another balancer for that reason"
+
+// CutOffAndMoved is the CutOff of such an address right after the move. It says nothing against the new holder.
+const CutOffAndMoved = "it has not answered since it was moved there"
 
 // Standing says whether the clients of one floating IP would reach one balancer.
 type Standing struct {
@@ -105,7 +109,7 @@ func (e *reachEvaluator) knownFaultOfHolder(standing Standing) string {
 	})
 	// At AWS nobody can probe the holder now. A move to a stranger looks like a cut-off at first, but a move to a member does not.
 	if wasCutOff && a.FoundAt != "" && !standing.Answers {
-		return cmp.Or(standing.Unreachable, "it did not answer there before it was moved away")
+		return cmp.Or(standing.Unreachable, "no answer before the address was moved away")
 	}
 	return standing.Unreachable
 }
@@ -185,7 +189,7 @@ func (e *reachEvaluator) addPortResults(s *Standing, c Candidate, port uint16) {
 		visits := c.outsideReport().Visits[e.address.IP]
 		clientsArrive := visits.OverruleProbes() || visits == fsm.VisitsOld
 		if t.isLost() && !e.summarizeProbes(c, fsm.ProbeFloatingIP, port).answers && !clientsArrive {
-			s.Unreachable = cmp.Or(s.Unreachable, "no member gets an answer from "+at.String())
+			s.Unreachable = cmp.Or(s.Unreachable, fmt.Sprintf("no answer on port %d", port))
 		}
 	}
 	if t.reported && e.wasCutOffAt(c) {

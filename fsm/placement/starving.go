@@ -11,7 +11,7 @@ import (
 // them is worth a trial.
 
 // ownRequestName stands for these requests among the names of backends that a standby lacks.
-const ownRequestName = "the first page of the site"
+const ownRequestName = "the site's home page"
 
 // isStarved reports whether clients starve at c, or have done so when it last was a holder. Only a good answer clears it.
 func (p *placer) isStarved(c Candidate) bool {

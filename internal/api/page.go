@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/view"
@@ -28,11 +29,10 @@ var (
 		"style":    func() template.HTML { return template.HTML("<style>" + pageCSS + "</style>") },
 		"script":   func() template.HTML { return template.HTML("<script>" + pageJS + "</script>") },
 		"ago":      view.Ago,
-		"duration": view.FormatMillis,
 		"clock":    formatClock,
 		"verdict":  view.HealthLabel,
 		"whole":    keepWordsWhole,
-		"commands": markQuoted,
+		"contains": strings.Contains,
 		"failed":   listFailedChecks,
 		"age":      func(now, t time.Time) int { return int(max(now.Sub(t), 0).Seconds()) },
 	}).Parse(pageHTML))

@@ -56,8 +56,8 @@ func TestPageExplainsFaults(t *testing.T) {
 		"healthy":         {"In use lb1 holder lb2 lb3 clients reach it yes yes yes port 443 serves serves serves"},
 		"standby stopped": {"HAProxy is not running on lb3", "shop serves serves cannot"},
 		"standby lacks":   {"api serves serves backup servers only", "and 52 more"},
-		"all stopped":     {"DEGRADED Clients are not served on lb1 203.0.113.10 is on lb1; confirmed"},
-		"cut off":         {"DEGRADED Clients do not reach lb1", "clients reach it no yes no"},
+		"all stopped":     {"DEGRADED Clients are not served", "HAProxy is not running on lb2 and lb3"},
+		"cut off":         {"DEGRADED Clients are not served", "clients reach it no yes no"},
 		"no leader":       {"203.0.113.10 was last on lb1"},
 	} {
 		text := visibleText(followersPage(t, states[name]))
@@ -97,7 +97,7 @@ func TestPageMarksCommands(t *testing.T) {
 	states["no systemd"] = s
 
 	s = states["healthy"]
-	s.Addresses[0].Pinned, s.Next.Reason = &view.Pin{Instead: "lb2"}, `not before "buoy resume"`
+	s.Addresses[0].Pinned = &view.Pin{Instead: "lb2"}
 	s.Warn(view.NewFinding(view.FailedCheck, `a check prints "reboot"`).Advise("look at the file %s\nhalt", `"rm -rf /"`))
 	states["pinned"] = s
 
@@ -106,7 +106,7 @@ func TestPageMarksCommands(t *testing.T) {
 		"standby stopped": {"sudo systemctl start haproxy"},
 		"no leader":       {start, "sudo systemctl stop buoy", "sudo -u buoy buoy --config /etc/buoy/buoy.yaml recover", start},
 		"no systemd":      {start, `buoy --config "my file" recover`},
-		"pinned":          {"buoy transfer", "buoy transfer lb2", "buoy resume"},
+		"pinned":          {"sudo buoy transfer lb2"},
 	} {
 		if got := commandsOn(followersPage(t, states[name])); !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", name, got, want)

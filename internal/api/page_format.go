@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
@@ -16,48 +15,21 @@ type page struct {
 	Moves []view.Transition // the newest first
 }
 
-// Title returns what goes wrong for clients, or else where the addresses are.
+// Title returns the verdict if anything is wrong, and otherwise where the addresses are.
 func (p page) Title() string {
-	moving := slices.ContainsFunc(p.Addresses, func(ip view.Address) bool { return ip.Moving != nil })
-	if len(p.Problems) == 0 || moving {
-		return p.Headline()
-	}
-	if title := p.Problems[0].Title(); title != "" {
-		return strings.ToUpper(title[:1]) + title[1:]
+	if len(p.Problems) > 0 {
+		return p.Verdict()
 	}
 	return p.Headline()
 }
 
-// Listed reports whether the page lists each address below the title, because the title does not say where it is.
-func (p page) Listed() bool {
-	aboutClients := p.Title() != p.Headline() && p.Problems[0].Code != view.Unheld
-	return aboutClients || len(p.Addresses) > 1 || (p.Raft.Leader == "" && !p.Electing())
-}
+// Listed reports whether the page says where each address is, because the title does not, or findings follow the title.
+func (p page) Listed() bool { return len(p.Addresses) > 1 || len(p.Problems) > 0 }
 
 // WithoutHolder reports whether no machine has the addresses, whatever the log says. That is so on the members' own network
 // while there is no leader, because only the leader holds addresses there.
 func (p page) WithoutHolder() bool {
 	return p.OnOwnNetwork() && p.Raft.Leader == "" && !p.Electing() && p.Others == nil
-}
-
-// DescribeConfirmation returns how certain the holder of ip is. The page adds the time of the confirmation, if there is one.
-func (p page) DescribeConfirmation(ip view.Address) string {
-	switch {
-	case ip.VerifiedAt == nil && p.Raft.Leader == "":
-		return "as last known"
-	case ip.VerifiedAt == nil:
-		return "not confirmed yet"
-	case ip.Holder == "":
-		return "checked"
-	case ip.State == view.AddressClaimed, ip.State == view.AddressPaused:
-		return "confirmed"
-	}
-	return "last confirmed"
-}
-
-// Holds reports whether m has an address.
-func (p page) Holds(m view.Member) bool {
-	return slices.ContainsFunc(p.Addresses, func(ip view.Address) bool { return ip.Holder == m.ID })
 }
 
 // Sorted returns the members, with the holders of addresses first.

@@ -95,12 +95,12 @@ func pageHistory(now time.Time) []view.Transition {
 	var moves []view.Transition
 	for i := range 100 {
 		t := view.Transition{
-			At: now.Add(time.Duration(i-100) * time.Hour), IP: netip.MustParseAddr("203.0.113.10"), From: "lb1", To: "lb2", Reason: "lb1 is in FAULT: haproxy; lb2 takes over",
+			At: now.Add(time.Duration(i-100) * time.Hour), IP: netip.MustParseAddr("203.0.113.10"), From: "lb1", To: "lb2", Reason: "the check haproxy failed on lb1",
 			StagesMS: view.Stages{Detect: 0.2, Elect: 25.4, Claim: 5.8, Confirm: 305.2, Total: 336.6},
 		}
 		switch i % 3 {
 		case 1:
-			t.From, t.To, t.Reason = "lb2", "lb1", "lb1 outranks 110>105"
+			t.From, t.To, t.Reason = "lb2", "lb1", "lb1 has the higher priority (110)"
 			t.StagesMS = view.Stages{Elect: 12.5, Claim: 3.7, Confirm: 11020, Total: 11036.2}
 		case 2:
 			t.From, t.To, t.Reason = "199", "lb1", "the address had been moved away"

@@ -27,14 +27,13 @@ type pageTimeline struct {
 
 // lane is the past of one member.
 type lane struct {
-	Name         string
-	Held, Faults []bar
+	Name                  string
+	Held, Faults, Outages []bar // Outages are drawn over Faults.
 }
 
 // bar is a stretch of time. Left and Width are in percent of the time line.
 type bar struct {
 	Left, Width string
-	Health      view.Health // of a fault
 	Text        string
 }
 
@@ -46,11 +45,24 @@ func (p page) Timeline() *pageTimeline {
 	}
 	t := &pageTimeline{From: p.Time.Add(-p.measureTimeline()), To: p.Time}
 	for _, m := range p.Members {
-		t.Lanes = append(t.Lanes, lane{Name: m.ID, Held: t.drawHolding(moves, m.ID), Faults: t.drawFaults(faults, m.ID)})
+		l := lane{Name: m.ID, Held: t.drawHolding(slices.Concat(p.listFirstHolders(moves, t.From), moves), m.ID)}
+		l.Faults, l.Outages = t.drawFaults(faults, m.ID)
+		t.Lanes = append(t.Lanes, l)
 	}
 	t.Faults = slices.Clone(faults[max(0, len(faults)-maxListedFaults):])
 	slices.Reverse(t.Faults)
 	return t
+}
+
+// listFirstHolders returns who had each address before the first of the moves, as if it had moved there at the given time.
+func (p page) listFirstHolders(moves []view.Transition, at time.Time) (first []view.Transition) {
+	for _, ip := range p.Addresses {
+		if i := slices.IndexFunc(moves, func(m view.Transition) bool { return m.IP == ip.IP }); i >= 0 {
+			ip.Holder = moves[i].From
+		}
+		first = append(first, view.Transition{At: at, IP: ip.IP, To: ip.Holder})
+	}
+	return first
 }
 
 // guessUnloggedMoves returns the takeovers of which this node knows only from the cloud. They count from its loss of the leader.
@@ -70,24 +82,14 @@ func (p page) guessUnloggedMoves() (moves []view.Transition) {
 	return moves
 }
 
-// measureTimeline returns how far the time line looks back.
+// measureTimeline returns how far the time line looks back: a little further than its oldest event.
 func (p page) measureTimeline() time.Duration {
-	span := time.Duration(0)
-	note := func(at time.Time) {
-		if age := p.Time.Sub(at); age < longestTimeline {
-			span = max(span, age+age/20, shortestTimeline)
-		}
-	}
-	for _, m := range p.history.Moves {
-		note(m.At)
-	}
-	for _, f := range p.history.Faults {
-		note(f.At)
-	}
-	if span == 0 {
+	events := p.history.Events(p.Time.Add(-longestTimeline))
+	if len(events) == 0 {
 		return longestTimeline
 	}
-	return min(span, longestTimeline)
+	age := p.Time.Sub(events[0].At)
+	return min(max(age+age/20, shortestTimeline), longestTimeline)
 }
 
 // drawHolding returns a bar for each time that member has had an address.
@@ -100,27 +102,27 @@ func (t *pageTimeline) drawHolding(moves []view.Transition, member string) (bars
 		if next := slices.IndexFunc(moves[i+1:], func(later view.Transition) bool { return later.IP == m.IP }); next >= 0 {
 			end = moves[i+1+next].At
 		}
-		bars = t.addBar(bars, m.At, end, bar{Text: fmt.Sprintf("%s has got %s at %s", member, m.IP, formatClock(m.At))})
+		bars = t.addBar(bars, m.At, end, fmt.Sprintf("%s had %s", member, m.IP))
 	}
 	return bars
 }
 
-// drawFaults returns a bar for each fault of member.
-func (t *pageTimeline) drawFaults(faults []view.Fault, member string) (bars []bar) {
+// drawFaults returns a bar for each fault of member, and one for each outage that these faults have caused.
+func (t *pageTimeline) drawFaults(faults []view.Fault, member string) (bars, outages []bar) {
 	for _, f := range faults {
-		end := t.To
-		if f.Until != nil {
-			end = *f.Until
+		if f.Member != member {
+			continue
 		}
-		if f.Member == member {
-			bars = t.addBar(bars, f.At, end, bar{Health: f.Health, Text: formatClock(f.At) + ": " + f.Fact})
+		bars = t.addBar(bars, f.At, f.End(t.To), formatClock(f.At)+": "+f.Fact)
+		for _, o := range f.Outages {
+			outages = t.addBar(outages, o.At, o.Until, formatClock(o.At)+": "+f.Explain())
 		}
 	}
-	return bars
+	return bars, outages
 }
 
-// addBar appends b at its place, unless it has ended before the time line begins.
-func (t *pageTimeline) addBar(bars []bar, from, to time.Time, b bar) []bar {
+// addBar appends a bar at its place, unless it has ended before the time line begins.
+func (t *pageTimeline) addBar(bars []bar, from, to time.Time, text string) []bar {
 	if to.Before(t.From) {
 		return bars
 	}
@@ -128,8 +130,7 @@ func (t *pageTimeline) addBar(bars []bar, from, to time.Time, b bar) []bar {
 		return min(max(100*float64(at.Sub(t.From))/float64(t.To.Sub(t.From)), 0), 100)
 	}
 	left := min(percentOf(from), 100-narrowestBar)
-	b.Left, b.Width = fmt.Sprintf("%.2f%%", left), fmt.Sprintf("%.2f%%", max(percentOf(to)-left, narrowestBar))
-	return append(bars, b)
+	return append(bars, bar{Left: fmt.Sprintf("%.2f%%", left), Width: fmt.Sprintf("%.2f%%", max(percentOf(to)-left, narrowestBar)), Text: text})
 }
 
 func formatClock(t time.Time) string { return t.Local().Format(time.DateTime) }

@@ -97,7 +97,7 @@ func TestAlertBeginsWithThePresent(t *testing.T) {
 	withAlerts(t, func(a *Alerts, _ *testutil.Buffer) {
 		a.Notify(away(fsm.PhaseBegan))
 		wait(time.Minute)
-		if want := "Now: it is 00:00:10.\n\nlb3 does not answer.\n"; len(target.texts) != 1 || !strings.HasPrefix(target.texts[0], want) {
+		if want := "Now: it is 00:00:10\n\nlb3 does not answer.\n"; len(target.texts) != 1 || !strings.HasPrefix(target.texts[0], want) {
 			t.Errorf("got %q, want a text that begins with %q", target.texts, want)
 		}
 	}, target)

@@ -48,7 +48,7 @@ func (id Identity) newMessage(a alert) message {
 	m.Title = fmt.Sprintf("buoy %s: %s", id.Cluster, what)
 	var b strings.Builder
 	if a.summary != "" {
-		fmt.Fprintf(&b, "Now: %s.\n\n", oneline.Within(a.summary, maxSummary))
+		fmt.Fprintf(&b, "Now: %.*s\n\n", maxSummary, oneline.CleanLines(a.summary))
 	}
 	fmt.Fprintf(&b, "%s.\n", what)
 	if !a.over {
@@ -92,8 +92,8 @@ func (id Identity) describeAlert(a alert) string {
 	case fsm.EventNoneEligible:
 		return either("no member can hold the address", "a member can hold the address again")
 	default:
-		if title, isOfFinding := view.FormatAlertTitle(e.Kind, e.Subject, a.over); isOfFinding {
-			return title
+		if titles := view.MeaningOfAlert(e.Kind).Alert; titles.Kind != "" {
+			return fmt.Sprintf(either(titles.Began, titles.Over), e.Subject)
 		}
 	}
 	return string(e.Kind) + either(": ", " is over: ") + e.Subject

@@ -78,7 +78,7 @@ func (a *Alerts) Warnings(node string) (warnings []view.Finding) {
 	for _, d := range a.destinations {
 		if failure := d.failure.Load(); failure != nil {
 			warnings = append(warnings, view.NewFinding(view.CannotAlert, fmt.Sprintf("%s cannot send an alert: %s", node, *failure)).
-				Advise("correct that, and try it there with %s", remedy.Command("buoy alert test")).About(node))
+				Advise("correct that, and test it there: %s", remedy.Command("buoy alert test")).About(node))
 		}
 	}
 	return warnings

@@ -2,8 +2,10 @@ package view
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -108,14 +110,14 @@ type Transition struct {
 	To       string `json:"to"`
 	Reason   string `json:"reason"`
 	StagesMS Stages `json:"stages_ms"`
-	// Cause is the fault behind the Reason, in the words of the status. GET /history leaves it out.
+	// Cause is the Reason with the output of the failed check, if that adds anything. GET /history leaves it out.
 	Cause string `json:"cause,omitempty"`
 }
 
-// Explain returns the cause and the reason of the move, for people.
+// Explain returns why the address has moved, for people. Older releases have stored a Cause that does not include the Reason.
 func (t Transition) Explain() string {
-	if t.Cause == "" {
-		return t.Reason
+	if t.Cause == "" || strings.HasPrefix(t.Cause, t.Reason) {
+		return cmp.Or(t.Cause, t.Reason)
 	}
 	return t.Cause + ". " + t.Reason
 }
@@ -129,6 +131,15 @@ type Stages struct {
 	Claim   float64 `json:"claim"`
 	Confirm float64 `json:"confirm"`
 	Total   float64 `json:"total"`
+}
+
+// String returns the stages for people. It leaves out the bridge unless that has served.
+func (ms Stages) String() string {
+	text := fmt.Sprintf("detect %s, elect %s, ", FormatMillis(ms.Detect), FormatMillis(ms.Elect))
+	if ms.Bridge > 0 {
+		text += "bridge " + FormatMillis(ms.Bridge) + ", "
+	}
+	return text + fmt.Sprintf("claim %s, confirm %s, total %s", FormatMillis(ms.Claim), FormatMillis(ms.Confirm), FormatMillis(ms.Total))
 }
 
 // newTransition returns t as people and scripts see it.

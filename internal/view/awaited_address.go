@@ -1,7 +1,6 @@
 package view
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -33,9 +32,6 @@ func (s Status) awaitedAddressFindings(m Member) []Finding {
 	if len(writers) > 1 {
 		return nil
 	}
-	fact := m.DescribeAwaitedAddress() + ", and no member can move the address until then"
-	if len(writers) == 1 {
-		fact = fmt.Sprintf("%s, and could not take over from a lost %s until then", m.DescribeAwaitedAddress(), writers[0].ID)
-	}
+	fact := m.DescribeAwaitedAddress() + ", and could not take over from a lost holder until then"
 	return []Finding{NewFinding(AwaitsAddress, fact).Advise("that takes a few minutes, and a VPC endpoint for EC2 avoids it").About(m.ID)}
 }

@@ -42,7 +42,7 @@ func (s Status) bridgeFindings() (found []Finding) {
 func relayFaultFinding(sender Member, f fsm.RelayFault) Finding {
 	from, _ := netip.ParseAddrPort(sender.Address) // The cluster has checked the address.
 	fact := fmt.Sprintf("the bridge on %s cannot relay clients to %s", sender.ID, f.Member)
-	setup := remedy.Advise("run %s on %s", remedy.Setup, f.Member)
+	setup := remedy.Advise("update haproxy.cfg on %s: %s", f.Member, remedy.Setup)
 	var found Finding
 	switch f.Kind {
 	case fsm.RelayNoHeader:
@@ -54,7 +54,7 @@ func relayFaultFinding(sender Member, f fsm.RelayFault) Finding {
 			Advise("see whether a rule in haproxy.cfg on %s rejects the other balancers", f.Member)
 	default:
 		found = NewFinding(BridgeBlocked, fmt.Sprintf("%s: %s does not answer", fact, f.At)).
-			Advise("in the firewall on %s, allow TCP port %d from the other balancers; with ufw, that is %s for each", f.Member, f.At.Port(),
+			Advise("in the firewall on %s, allow TCP port %d from the other balancers. With ufw, for each of them: %s", f.Member, f.At.Port(),
 				remedy.Commandf("sudo ufw allow proto tcp from %s to any port %d", from.Addr(), f.At.Port()))
 	}
 	return found.About(f.Member).WithDetails(f.Error)

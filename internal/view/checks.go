@@ -1,63 +1,67 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// explanation holds the texts that tell people about one cause for which a check of HAProxy fails or warns.
+// explanation holds what people are told about one cause for which a check of HAProxy fails or warns. Package fsm has the sentence.
 type explanation struct {
 	short  string // a few words for the table of members
-	fact   string // a format in which %s is the member's name
 	advice remedy.Advice
 	repair Repair
+	topic  Topic
 }
 
 var (
-	adviceStartHAProxy   = remedy.Advise("start it there with %s", remedy.Command("sudo systemctl start haproxy"))
-	adviceRestartHAProxy = remedy.Advise("restart it there with %s", remedy.Command("sudo systemctl restart haproxy"))
-	adviceRunDoctor      = remedy.Advise("%s there says how to repair it", remedy.Doctor)
-	adviceStartServers   = remedy.Advise("start the servers behind it")
+	adviceStartHAProxy   = remedy.Advise("start it there: %s", remedy.Command("sudo systemctl start haproxy"))
+	adviceRestartHAProxy = remedy.Advise("restart it there: %s", remedy.Command("sudo systemctl restart haproxy"))
+	adviceRunDoctor      = remedy.Advise("find the cause there: %s", remedy.Doctor)
+	adviceStartServers   = remedy.Advise("check the servers, and the network between HAProxy and them")
 )
 
-// explanations holds an explanation for each cause whose check output is a chain of raw errors, or is too short for a
-// newcomer.
+// explanations holds an explanation for each cause that has a sentence of its own.
 var explanations = map[string]explanation{
-	fsm.CauseGone:       {"not running", "HAProxy is not running on %s", adviceStartHAProxy, RepairStartHAProxy},
-	fsm.CauseHung:       {"no answer", "HAProxy on %s hangs", adviceRestartHAProxy.Append(", or raise timeout in its check if it only pauses"), RepairRestartHAProxy},
-	fsm.CauseStopping:   {"stopping", "HAProxy on %s is stopping, and takes no new clients", adviceRestartHAProxy, RepairRestartHAProxy},
-	fsm.CauseDataPath:   {"monitor URL fails", "HAProxy runs on %s, but the monitor URL of buoy.yaml does not answer as it should", adviceRunDoctor, ""},
-	fsm.CauseNoBackends: {"no backends", "HAProxy on %s has no working server", adviceStartServers, ""},
-	fsm.CauseNoChecked:  {"no backends", "none of the servers that HAProxy on %s checks is up", adviceStartServers, ""},
-	fsm.CauseMonitorFail: {
-		"monitor fail", "the monitor URL of HAProxy on %s answers 503, although servers are up",
-		remedy.Advise("see which servers the line `monitor fail` of haproxy.cfg asks for, and start them"), "",
-	},
-	fsm.CauseOnlyErrors: {
-		"only errors", "all recent requests to HAProxy on %s have failed, but one visitor may have sent them",
-		remedy.Advise("try the site, and see in HAProxy's log which requests fail"), "",
-	},
-	fsm.CauseSocket:     {"stats socket", "HAProxy on %s serves, but buoy cannot use its stats socket, and so may misjudge a hang", adviceRunDoctor, ""},
-	fsm.CauseMonitorURL: {"monitor URL", "HAProxy on %s serves, but no longer has its monitor-uri", remedy.Advise("run %s there", remedy.Setup), RepairHAProxyLines},
+	fsm.CauseGone:        {"not running", adviceStartHAProxy, RepairStartHAProxy, TopicBalancer},
+	fsm.CauseHung:        {"no answer", adviceRestartHAProxy, RepairRestartHAProxy, TopicBalancer},
+	fsm.CauseStopping:    {"stopping", adviceRestartHAProxy, RepairRestartHAProxy, TopicBalancer},
+	fsm.CauseDataPath:    {"monitor URL fails", adviceRunDoctor, "", TopicBalancer},
+	fsm.CauseNoBackends:  {"no backends", adviceStartServers, "", TopicServers},
+	fsm.CauseNoChecked:   {"no backends", adviceStartServers, "", TopicServers},
+	fsm.CauseMonitorFail: {"monitor fail", remedy.Advise("start the servers that the monitor fail rule in haproxy.cfg requires"), "", TopicServers},
+	fsm.CauseOnlyErrors:  {"only errors", remedy.Advise("try the site, and look for the failed requests in HAProxy's log"), "", TopicServers},
+	fsm.CauseSocket:      {"stats socket", adviceRunDoctor, "", ""},
+	fsm.CauseMonitorURL:  {"monitor URL", remedy.Advise("restore it there: %s", remedy.Setup), RepairHAProxyLines, ""},
 }
 
-// DescribeCheck returns the Finding about a check of member that fails or warns. If the cause has an explanation, the fact
-// is that explanation. Otherwise the fact quotes the check's output, which an operator's own program may have written.
+// DescribeCheck returns the Finding about a check of member that fails or warns. Unless the cause has an explanation, the fact
+// quotes the check's output, which an operator's own program may have written.
 func DescribeCheck(member string, c fsm.Check) Finding {
-	if e, explained := explanations[c.Cause]; explained {
-		return NewFinding(FailedCheck, fmt.Sprintf(e.fact, member)).WithAdvice(e.advice).About(member).WithRepair(e.repair).WithDetails(c.Output)
+	f := NewFinding(FailedCheck, c.Describe(member)).About(member)
+	e, isExplained := explanations[c.Cause]
+	f.Topic = cmp.Or(e.topic, Topic("check "+c.Name))
+	f.IsUncertain = c.Cause == fsm.CauseNoBackends || c.Cause == fsm.CauseOnlyErrors
+	if isExplained {
+		return f.WithAdvice(e.advice).WithRepair(e.repair).WithDetails(c.Output)
 	}
-	f := NewFinding(FailedCheck, describeCheckOutput(member, c)).About(member)
+	if c.OK {
+		f.Text = fmt.Sprintf("the check %s passes with a warning on %s", c.Name, member)
+	}
+	if c.Output != "" {
+		f.Text += ": " + c.Output
+	}
 	if c.Cause == fsm.CauseSaturated {
-		return f.Advise("raise that limit in haproxy.cfg if these are clients, not an attack")
+		return f.Advise("raise that limit in haproxy.cfg, unless the traffic is an attack")
 	}
 	return f.WithAdvice(adviceRunDoctor)
 }
 
-// describeCheckOutput returns the state of a check with its output.
+// describeCheckOutput returns the state of a check with its output, in the form that scripts look for.
 func describeCheckOutput(member string, c fsm.Check) string {
 	if c.OK {
 		return fmt.Sprintf("%s: check %s passes, but: %s", member, c.Name, c.Output)
@@ -96,40 +100,36 @@ func (s Status) findFinding(member string, code Code) (Finding, bool) {
 	return s.Findings[i], true
 }
 
-// findCauseOfFault returns the finding that says in plain words why the balancer of m serves no clients. The result is false
-// if the cause is not known.
-func (s Status) findCauseOfFault(m Member) (Finding, bool) {
-	i := slices.IndexFunc(m.Report.Checks, func(c fsm.Check) bool { return c.Known && !c.OK && c.Fault })
-	if i < 0 || m.State == StateUnreachable {
-		return Finding{}, false
+// findCauseOfFault returns the finding that says why the balancer of m serves no clients.
+func (s Status) findCauseOfFault(m Member) Finding {
+	failed := m.Report.WorstCheck()
+	switch {
+	case m.State == StateUnreachable:
+		return s.UnansweredFinding(m.ID)
+	case !failed.Fault && explanations[failed.Cause].topic == "":
+		// The bridge notices a fault before the check does, and a hang that may be a short pause does not fail the check yet.
+		cause := NewFinding(FailedCheck, "the balancer is not responding on "+m.ID).WithAdvice(adviceRunDoctor).About(m.ID)
+		cause.Topic = TopicBalancer
+		return cause
+	case s.isCheckExplainedByConfig(m, failed):
+		cause, found := s.findFinding(m.ID, PortsChanged)
+		if !found {
+			cause, _ = s.findFinding(m.ID, HAProxyLines)
+		}
+		cause.Topic = TopicBalancer
+		return cause
 	}
-	failed := m.Report.Checks[i]
-	if !s.isCheckExplainedByConfig(m, failed) {
-		_, explained := explanations[failed.Cause]
-		return DescribeCheck(m.ID, failed), explained
-	}
-	if cause, found := s.findFinding(m.ID, PortsChanged); found {
-		return cause, true
-	}
-	return s.findFinding(m.ID, HAProxyLines)
+	return DescribeCheck(m.ID, failed)
 }
 
-// DescribeCause returns in the words of the status which fault of member, whose report is r, has moved an address. failure is what
-// its clients have missed. The result is "" if no check says more than the reason of the move.
-func DescribeCause(member string, r fsm.Report, failure fsm.Failure) string {
-	const afterOwnChecks = "HAProxy's own checks came before the times of this move"
-	i := slices.IndexFunc(r.Checks, func(c fsm.Check) bool { return c.Known && !c.OK && c.Fault })
-	if i < 0 {
-		i = slices.IndexFunc(r.Checks, needsAttention)
+// DescribeCause returns the Cause of a move away from a member whose report is r. That is the reason, followed by the output of the
+// failed check if the reason does not explain the failure. It is "" unless a check or a backend has failed.
+func DescribeCause(why fsm.Reason, r fsm.Report) string {
+	if code := why.MoveCode(); code != fsm.ReasonFault && code != fsm.ReasonDegraded {
+		return ""
 	}
-	hasLostServers := failure.Symptom == fsm.SymptomBackends && failure != fsm.Failure{} && !failure.Starved
-	switch {
-	case i >= 0 && (hasLostServers || r.Checks[i].AllServersDown):
-		return shorten(DescribeCheck(member, r.Checks[i]).Fact()) + ", and " + afterOwnChecks
-	case i >= 0:
-		return shorten(DescribeCheck(member, r.Checks[i]).Fact())
-	case hasLostServers:
-		return afterOwnChecks
+	if failed := r.WorstCheck(); failed.Name == why.Detail && failed.Cause == "" && failed.Output != "" {
+		return why.String() + ": " + oneline.Within(failed.Output, maxRecordedText)
 	}
-	return ""
+	return why.String()
 }

@@ -21,19 +21,17 @@ func (s Status) contestedFinding(a Address) (Finding, bool) {
 	if rival, found := s.findRival(a); found {
 		fact := fmt.Sprintf("a second cluster may be running: %s keeps being moved to %s", a.IP, rival)
 		return NewFinding(Contested, fact).Advise("repair the network between the machines, and the cluster that was recovered last remains. "+
-			"Until then, run %s on all machines of one side", remedy.Command("sudo systemctl stop buoy")), true
+			"Until then, stop buoy on all machines of one side: %s", remedy.Command("sudo systemctl stop buoy")), true
 	}
 	if a.ExternalChanges == 0 {
 		return Finding{}, false
 	}
-	until := ""
+	f := NewFinding(Contested, fmt.Sprintf("something else keeps moving %s away, such as a person, a script or a second cluster", a.IP)).
+		addSentence("buoy has claimed it back %s, and now waits longer each time", FormatCount(a.ExternalChanges, "time"))
 	if !a.ClaimAfter.IsZero() {
-		until = ", this time until " + a.ClaimAfter.Local().Format(time.TimeOnly)
+		f = f.addSentence("This time it waits until %s", a.ClaimAfter.Local().Format(time.TimeOnly))
 	}
-	fact := fmt.Sprintf("something else keeps moving %s away: a person, a script or a second cluster? "+
-		"buoy has claimed it back %s, and now waits longer each time%s",
-		a.IP, FormatCount(a.ExternalChanges, "time"), until)
-	return NewFinding(Contested, fact).Advise("find it and stop it"), true
+	return f.Advise("find it and stop it"), true
 }
 
 // findRival describes the former or unreachable member that competes for a. It uses the history, so that an election does not end

@@ -2,6 +2,7 @@ package view
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"strings"
 
@@ -25,7 +26,7 @@ const (
 // status, the page, alerts and metrics show it. `buoy doctor` adds findings of its own, and `buoy setup` offers the Repair.
 type Finding struct {
 	Health Health `json:"health"` // HealthWarning or HealthDegraded
-	// Text is the fact and, after a semicolon, the Remedy.
+	// Text is the fact and, after a semicolon, the Remedy. The first sentence of the fact is the cause.
 	Text string `json:"text"`
 	Code Code   `json:"code,omitempty"`
 	// Member is the name of the member, and Address the floating IP, that the Finding is about.
@@ -33,6 +34,8 @@ type Finding struct {
 	Address netip.Addr `json:"address,omitzero"`
 	// IsAboutAll says that all other balancers have the same fault as Member.
 	IsAboutAll bool `json:"all_balancers,omitempty"`
+	// IsUncertain says that clients may be failing, and that buoy does not know whether they are.
+	IsUncertain bool `json:"uncertain,omitempty"`
 	// Remedy says what to do. It is empty while buoy is repairing the fault by itself.
 	Remedy string `json:"remedy,omitempty"`
 	// Commands are the commands that the Remedy names, in double quotes or on lines of their own. Command is the first.
@@ -43,6 +46,8 @@ type Finding struct {
 	// Details are the raw errors behind the fact. The printed status leaves them out. `buoy doctor` shows them, and so does
 	// a collapsed section of the page.
 	Details string `json:"details,omitempty"`
+	// Topic is what has failed on Member. It is empty unless the Finding belongs into the history.
+	Topic Topic `json:"-"`
 }
 
 // Repair is a change that `buoy setup` can make on its own machine.
@@ -64,18 +69,18 @@ const (
 // Commands that several remedies name.
 const (
 	commandStartBuoy remedy.Command = "sudo systemctl start buoy"
-	commandLog       remedy.Command = "journalctl -u buoy"
-	commandResume    remedy.Command = "buoy resume"
-	commandHistory   remedy.Command = "buoy history"
+	commandLog       remedy.Command = "sudo journalctl -u buoy"
+	commandResume    remedy.Command = "sudo buoy resume"
 	commandInvite    remedy.Command = "sudo buoy invite"
 )
 
 // NewFinding returns a Finding without a remedy. Its Health is the one that the code's Meaning has.
 func NewFinding(code Code, fact string) Finding {
-	return Finding{Health: code.Meaning().Health, Code: code, Text: fact}
+	return Finding{Health: code.Meaning().Health, Code: code, Text: fact, Topic: code.Meaning().Topic}
 }
 
-// Advise returns f with a remedy, which is formatted as by remedy.Advise.
+// Advise returns f with a remedy, which is formatted as by remedy.Advise. A command should end its sentence, after a colon, because
+// people see it on a line of its own.
 func (f Finding) Advise(format string, args ...any) Finding {
 	return f.WithAdvice(remedy.Advise(format, args...))
 }
@@ -96,6 +101,19 @@ func (f Finding) WithAdvice(a remedy.Advice) Finding {
 // Advice returns the remedy of f with its commands.
 func (f Finding) Advice() remedy.Advice {
 	return remedy.Advice{Text: f.Remedy, Commands: f.Commands}
+}
+
+// addSentence returns f with one more sentence in its fact.
+func (f Finding) addSentence(format string, args ...any) Finding {
+	advice := f.Advice()
+	f.Text, f.Remedy = f.Fact()+". "+fmt.Sprintf(format, args...), ""
+	return f.WithAdvice(advice)
+}
+
+// withCode returns f with another code, and with the Health of that code. The code says what the clients get.
+func (f Finding) withCode(code Code) Finding {
+	f.Code, f.Health, f.IsUncertain = code, code.Meaning().Health, false
+	return f
 }
 
 // withHealth returns f with another Health than its code usually has.

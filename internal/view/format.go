@@ -148,69 +148,26 @@ func (s Status) NextText() string {
 	return "none: no other member is eligible now"
 }
 
-// HealthLabel returns the word that stands for h above the headline.
+// HealthLabel returns the word that stands for h.
 func HealthLabel(h Health) string {
-	switch h {
-	case HealthOK:
-		return "healthy"
-	case HealthWarning:
-		return "warning"
-	case HealthDegraded:
-		return "DEGRADED"
-	}
-	return ""
+	return map[Health]string{HealthOK: "healthy", HealthWarning: "warning", HealthDegraded: "DEGRADED"}[h]
 }
 
-// Headline returns where the addresses are, or the main problem, in a few words.
+// Headline returns where the addresses are, in a few words.
 func (s Status) Headline() string {
-	takeover, isTakenOver := s.findTakeover()
-	switch {
-	case len(s.Members) == 0:
-		return s.Self + " is not in a cluster"
-	case s.hasNoNetwork():
-		return s.Self + " has no network"
-	case isTakenOver:
-		return fmt.Sprintf("%s has taken over %s", takeover.Member, takeover.IP)
-	case s.hasOnlyLostStandby() && s.Raft.Leader == "" && len(s.Addresses) == 1:
-		return s.DescribePlace(s.Addresses[0])
-	case s.Raft.Leader == "" && !s.Electing() && s.Others != nil:
-		return s.Self + " is isolated from its cluster"
-	case s.Raft.Leader == "" && !s.Electing() && s.OnOwnNetwork():
-		return "No machine has the address until there is a leader"
-	case s.isOwnHoldUnconfirmed() && !s.Electing():
-		return s.Self + " has no leader, and may have lost the address"
-	case s.Raft.Leader == "" && !s.Electing():
-		return s.describeLeaderlessHeadline() + " until there is a leader"
-	case s.Raft.Leader == "" && len(s.Addresses) == 0:
-		return "A new leader is being elected"
-	case len(s.Addresses) == 0:
-		return s.Raft.Leader + " leads"
+	if len(s.Addresses) == 0 {
+		return cmp.Or(s.Raft.Leader, "no member") + " leads"
 	}
 	holder := s.Addresses[0].Holder
 	for _, ip := range s.Addresses {
-		if !ip.isSettled() && !s.Electing() {
+		if len(s.Addresses) == 1 || (!ip.isSettled() && !s.Electing()) {
 			return s.DescribePlace(ip)
 		}
 		if ip.Holder != holder { // The addresses are spread, or a pause keeps them apart.
 			holder = "several members"
 		}
 	}
-	if n := len(s.Addresses); n > 1 {
-		return fmt.Sprintf("%d addresses are on %s", n, holder)
-	}
-	return s.DescribePlace(s.Addresses[0])
-}
-
-// describeLeaderlessHeadline returns the beginning of the headline without a leader, which says where the addresses stay.
-func (s Status) describeLeaderlessHeadline() string {
-	if len(s.Addresses) == 1 {
-		ip := s.Addresses[0]
-		if _, isMember := s.Member(ip.Holder); isMember {
-			return fmt.Sprintf("%s stays on %s", ip.IP, ip.Holder)
-		}
-		return ip.IP.String() + " stays where it is"
-	}
-	return "The addresses stay where they are"
+	return fmt.Sprintf("%d addresses are on %s", len(s.Addresses), holder)
 }
 
 // DescribePlace returns which member has ip, and to which it is moving.
@@ -219,9 +176,7 @@ func (s Status) DescribePlace(ip Address) string {
 	switch {
 	case ip.State == AddressLost:
 		return ip.String()
-	case isMember && ip.Moving != nil && !holder.ClientsFail:
-		return fmt.Sprintf("%s is moving to %s, %s serves until then", ip.IP, ip.Moving.To, holder.ID)
-	case isMember && ip.Moving != nil:
+	case isMember && ip.Moving != nil && ip.Moving.To != holder.ID:
 		return fmt.Sprintf("%s is moving from %s to %s", ip.IP, holder.ID, ip.Moving.To)
 	case isMember:
 		return fmt.Sprintf("%s is on %s", ip.IP, holder.ID)
@@ -260,39 +215,30 @@ func isMAC(instance string) bool {
 	return err == nil && strings.Contains(instance, ":")
 }
 
-// VerifiedText returns when the holder of ip was last verified, in words.
+// VerifiedText returns how certain the holder of ip is. The caller adds the time of the verification, if there is one.
 func (s Status) VerifiedText(ip Address) string {
 	switch {
 	case ip.VerifiedAt != nil && ip.State == AddressUnverified:
-		return "last verified " + Ago(s.Time, *ip.VerifiedAt)
+		return "last verified"
 	case ip.VerifiedAt != nil:
-		return "verified " + Ago(s.Time, *ip.VerifiedAt)
+		return "verified"
 	case s.Raft.Leader == "":
-		return "by the log"
+		return "as last known"
 	}
 	return "not verified yet"
 }
 
-// DescribeHeldSince returns since when and for how long the holder has had ip, if that is known. It also says what keeps
-// ip there: an operator's transfer, or a wait. The text begins with punctuation, because it continues a sentence.
+// DescribeHeldSince returns since when and for how long the holder has had ip, after a comma. It is "" if that is not known.
 func (s Status) DescribeHeldSince(ip Address) string {
-	text := ""
-	if ip.Since != nil {
-		text = fmt.Sprintf(", here since %s, %s", formatTimeOfDay(s.Time, *ip.Since), formatRoughDuration(s.Time.Sub(*ip.Since)))
+	if ip.Since == nil {
+		return ""
 	}
-	if p := ip.Pinned; p != nil {
-		text += fmt.Sprintf("; \"buoy transfer\" has kept it here since %s, whatever the priorities, and %s ends that",
-			formatTimeOfDay(s.Time, p.Since), s.formatTransferCommand(ip, p.Instead))
-	}
-	if ip.Wait != nil {
-		text += "; " + s.describeWait(ip)
-	}
-	return text
+	return fmt.Sprintf(", here since %s, %s", formatTimeOfDay(s.Time, *ip.Since), formatRoughDuration(s.Time.Sub(*ip.Since)))
 }
 
 // formatTransferCommand returns the command that moves ip to a member, or to the best member if member is "".
 func (s Status) formatTransferCommand(ip Address, member string) remedy.Command {
-	command := strings.TrimSpace("buoy transfer " + member)
+	command := strings.TrimSpace("sudo buoy transfer " + member)
 	if len(s.Addresses) > 1 {
 		command += " --ip " + ip.IP.String() // The command needs this flag if the addresses are spread.
 	}

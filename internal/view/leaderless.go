@@ -3,7 +3,6 @@ package view
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
@@ -23,13 +22,8 @@ func (s Status) leaderlessClientFindings() (found []Finding) {
 	}
 	for _, ip := range s.Addresses {
 		holder, isMember := s.Member(ip.Holder)
-		switch {
-		case !isMember || holder.State == StateUnreachable:
-		case ip.Verdict.ClientsGetErrors() && (!ip.Verdict.Dead || holder.Reason == ""):
-			fact := fmt.Sprintf("%s is on %s, which %s", ip.IP, holder.ID, describeErrors(ip.Verdict))
-			found = append(found, NewFinding(NoServer, fact).WithAdvice(adviseOnErrors(ip.Verdict, holder)).About(holder.ID).At(ip.IP))
-		case holder.ClientsFail:
-			found = append(found, s.holderDownFinding(ip, holder))
+		if f, clientsFail := s.clientsFinding(ip, holder); clientsFail && isMember && holder.State != StateUnreachable {
+			found = append(found, f)
 		}
 	}
 	return found
@@ -40,12 +34,15 @@ func (s Status) listMissingVoters() []Member {
 	return slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return !m.Voter || m.State != StateUnreachable })
 }
 
+// SilenceOfTimeout is the Silence of a member to which a connection has timed out.
+const SilenceOfTimeout = "the machine is down, or a firewall drops the packets"
+
 // silenceFindings returns why each missing voter does not answer, unless only its daemon has stopped.
 func (s Status) silenceFindings() (found []Finding) {
 	for _, m := range s.listMissingVoters() {
 		if m.Silence != "" {
-			fact := fmt.Sprintf("%s does not answer %s: %s", m.ID, s.Self, m.Silence)
-			found = append(found, NewFinding(Unanswered, fact).Advise("if it runs, %s there says why", remedy.Doctor).About(m.ID))
+			fact := fmt.Sprintf("%s cannot connect to %s at %s: %s", s.Self, m.ID, m.Address, m.Silence)
+			found = append(found, NewFinding(Unanswered, fact).Advise("if buoy is running, find the cause there: %s", remedy.Doctor).About(m.ID))
 		}
 	}
 	if len(found) > 0 && s.OpenPort.Text != "" && s.FirewallIsNew {
@@ -55,29 +52,27 @@ func (s Status) silenceFindings() (found []Finding) {
 	return found
 }
 
-// noLeaderFinding returns what the lack of a leader means for the clients, and what to do about it.
+// noLeaderFinding returns why there is no leader, what that means for the addresses, and what to do about it.
 func (s Status) noLeaderFinding() Finding {
-	if h, isTaken := s.findTakeover(); isTaken {
+	if i := slices.IndexFunc(s.LostHolders, func(h LostHolder) bool { return h.HasTakenOver && h.Accepts }); i >= 0 {
+		h := s.LostHolders[i]
 		holder, _ := s.Member(h.Member)
-		return NewFinding(NoLeader, fmt.Sprintf("%s has taken over %s; this machine does not reach %[1]s", h.Member, h.IP)).
+		return NewFinding(NoLeader, fmt.Sprintf("%s has lost contact with its cluster. %s has taken over %s", s.Self, h.Member, h.IP)).
 			WithAdvice(adviceRepairNetwork).About(h.Member).WithDetails(holder.Silence)
 	}
 	if standby := s.PartnerOf(s.Self); s.hasOnlyLostStandby() {
-		return NewFinding(NoLeader, describeLostPartner(standby, s.Self)).
-			WithAdvice(adviseOnLostPartner(s.Self)).About(standby.ID).WithDetails(standby.Silence)
+		return s.UnansweredFinding(standby.ID).withCode(NoLeader).WithDetails(standby.Silence)
 	}
-	needed := s.Raft.Quorum - s.countAnsweringVoters()
-	until := "until the members elect one"
-	switch {
-	case needed > 0 && s.Pair:
-		until = fmt.Sprintf("until %s, which has the vote, is back", s.PartnerOf(s.Self).ID)
-	case needed == 1:
-		until = "until another member is back"
-	case needed > 1:
-		until = fmt.Sprintf("until %d more members are back", needed)
+	f := NewFinding(NoLeader, "no leader has been elected yet").WithAdvice(adviceSeeLog)
+	if needed := s.Raft.Quorum - s.countAnsweringVoters(); needed > 0 {
+		var missing []string
+		for _, m := range s.listMissingVoters() {
+			missing = append(missing, m.ID)
+		}
+		fact := fmt.Sprintf("%s has no leader, because it has lost contact with %s", s.Self, joinNames(missing, "and"))
+		f = NewFinding(NoLeader, fact).WithAdvice(s.adviseOnNoLeader(missing, needed))
 	}
-	places, health := s.describeLeaderlessAddresses()
-	return NewFinding(NoLeader, fmt.Sprintf("no leader: %s %s", places, until)).WithAdvice(s.adviseOnNoLeader(needed)).withHealth(health)
+	return s.addLeaderlessOutlook(f)
 }
 
 // hasOnlyLostStandby reports whether this node is the holder of a pair, as the cloud confirms, and nothing shows that its standby
@@ -88,38 +83,34 @@ func (s Status) hasOnlyLostStandby() bool {
 	return s.Pair && s.HoldsAlone && standby.State == StateUnreachable && !standby.Refuses && own.Address == s.Node.Address
 }
 
-// adviseOnNoLeader returns what to do if a majority needs so many more voters.
-func (s Status) adviseOnNoLeader(needed int) remedy.Advice {
-	if needed <= 0 {
-		return adviceSeeLog
-	}
-	if slices.ContainsFunc(s.LostHolders, func(h LostHolder) bool { return h.Accepts }) && !s.reachesAnyMachine() {
+// adviseOnNoLeader returns what to do if a majority needs so many of the missing voters.
+func (s Status) adviseOnNoLeader(missing []string, needed int) remedy.Advice {
+	if s.seemsIsolated() {
 		return adviceRepairNetwork
 	}
-	var missing []string
-	for _, m := range s.listMissingVoters() {
-		missing = append(missing, m.ID)
-	}
-	separator := ", "
+	which := joinNames(missing, "and")
 	if needed == 1 {
-		separator = " or "
+		which = joinNames(missing, "or")
 	}
-	advice := remedy.Advise("start buoy on %s with %s", strings.Join(missing, separator), commandStartBuoy)
-	if len(s.silenceFindings()) > 0 {
-		advice = advice.Append(" or, if it is running there, fix the problem below")
-	}
+	advice := remedy.Advise("bring back %s. If the machine is up, and no firewall blocks it, start buoy there: %s", which, commandStartBuoy)
 	isAlone := s.countAnsweringVoters() == 1
 	if s.Pair { // This node may have no vote.
 		isAlone = s.PartnerOf(s.Self).State == StateUnreachable
 	}
 	if own, _ := s.Own(); own.Address != s.Node.Address && isAlone {
-		return advice.Append(" or, if those machines have new addresses like this one, write these into peers in buoy.yaml here, and restart buoy")
+		return advice.Append(". If the others have new addresses like this machine, write them into peers in buoy.yaml here, and restart buoy")
 	}
 	return advice.Append("%s%s", s.adviseOnManualMove(), s.adviseOnRecovery())
 }
 
 // adviceRepairNetwork is the remedy for a node that is cut off from members that serve.
-var adviceRepairNetwork = remedy.Advise("repair the network between the members: %s here says what fails", remedy.Doctor)
+var adviceRepairNetwork = remedy.Advise("repair the network between the members. To see what fails: %s", remedy.Doctor)
+
+// seemsIsolated reports whether this node has no leader because it is cut off from members that are running.
+func (s Status) seemsIsolated() bool {
+	holderServes := slices.ContainsFunc(s.LostHolders, func(h LostHolder) bool { return h.Accepts })
+	return s.Others != nil || s.hasNoNetwork() || (holderServes && !s.reachesAnyMachine())
+}
 
 // reachesAnyMachine reports whether the machine of another member answers this node, if only with a refusal.
 func (s Status) reachesAnyMachine() bool {
@@ -127,78 +118,51 @@ func (s Status) reachesAnyMachine() bool {
 }
 
 // adviceSeeLog is the remedy for a fault whose cause only the daemon's log shows.
-var adviceSeeLog = remedy.Advise("see why with %s", commandLog)
+var adviceSeeLog = remedy.Advise("read the log: %s", commandLog)
 
-// describeLeaderlessAddresses returns where each address stays while there is no leader, and how bad that is for the
-// clients.
-func (s Status) describeLeaderlessAddresses() (places string, h Health) {
-	if s.OnOwnNetwork() { // A leader that loses its majority removes the address from its machine.
-		return "no machine has the address, and clients get no answer,", HealthDegraded
+// addLeaderlessOutlook returns f with what the lack of a leader means for the addresses. It is degraded unless each address is at a
+// member that seems to serve.
+func (s Status) addLeaderlessOutlook(f Finding) Finding {
+	switch {
+	case s.OnOwnNetwork(): // A leader that loses its majority removes the address from its machine.
+		return f.addSentence("Without a leader, no machine has the address").withHealth(HealthDegraded)
+	case s.isOwnHoldUnconfirmed():
+		return f.addSentence("The cloud does not confirm that %s still has the address", s.Self).withHealth(HealthDegraded)
+	case !slices.ContainsFunc(s.Members, s.Holds):
+		f.Health = HealthDegraded
 	}
-	if s.isOwnHoldUnconfirmed() {
-		return fmt.Sprintf("the cloud does not confirm that %s still has the address, and %s cannot claim it", s.Self, s.Self), HealthDegraded
-	}
-	h = HealthWarning
-	var all []string
 	for _, ip := range s.Addresses {
-		holder, isMember := s.Member(ip.Holder)
-		if !isMember {
-			continue
-		}
-		service := "serves its clients"
-		if holder.MayServe() { // Without a leader, only probes tell, and they send no request.
-			service = "may still serve its clients"
-			if holder.Comparison.HolderServes {
-				service = "still accepts its clients' connections"
-			}
-		}
-		if holder.ClientsFail {
-			h = HealthDegraded
-			service = "does not answer"
-			if holder.State != StateUnreachable {
-				service = "does not serve"
-			}
-		}
-		if ip.Verdict.ClientsGetErrors() && !holder.ClientsFail {
-			h = HealthDegraded
-			service = describeErrors(ip.Verdict)
-		}
-		place := "stays on"
-		if slices.ContainsFunc(s.LostHolders, func(h LostHolder) bool { return h.IP == ip.IP && h.HasTakenOver }) {
-			place = "has been taken over by"
+		if holder, _ := s.Member(ip.Holder); holder.ClientsFail || ip.Verdict.ClientsGetErrors() {
+			f = f.withHealth(HealthDegraded).At(ip.IP)
 		}
 		if s.wasMovedByHand(ip) {
-			place = "has been moved, and stays on"
+			f = f.addSentence("%s has been moved to %s", ip.IP, ip.Holder)
 		}
-		all = append(all, fmt.Sprintf("%s %s %s, which %s,", ip.IP, place, holder.ID, service))
 	}
-	if len(all) == 0 {
-		return "the address stays where it is", HealthDegraded
+	if s.seemsIsolated() {
+		return f.addSentence("The holder still accepts connections from outside")
 	}
-	return strings.Join(all, " "), h
+	return f.addSentence("Without a leader, buoy cannot move the address")
 }
 
 // isolatedNodeFinding returns the problem that the other members have a leader, and this node does not.
 func (s Status) isolatedNodeFinding() Finding {
 	o := s.Others
-	fact := fmt.Sprintf("%s is isolated from its cluster, which %s leads", s.Self, o.Raft.Leader)
-	for _, ip := range o.Addresses {
-		fact += ", and " + o.DescribePlace(ip)
-	}
+	fact := fmt.Sprintf("%s is isolated from its cluster, which %s leads. %s", s.Self, o.Raft.Leader, o.Headline())
 	leader, _ := s.Member(o.Raft.Leader)
 	selfThere, _ := o.Member(s.Self)
 	advice := adviceSeeLog
 	isLeadersView := o.Raft.State == "Leader" // Only the leader knows who answers.
 	switch {
 	case isLeadersView && selfThere.State == StateUnreachable:
-		fact += fmt.Sprintf(", but %s: %s gets no answer from %s", s.describeOwnPortClosed(), o.Raft.Leader, selfThere.Address)
+		fact += fmt.Sprintf(". %s gets no answer from %s", o.Raft.Leader, selfThere.Address)
 		advice = s.adviseOnOwnPort()
 	case isLeadersView && selfThere.Address != "" && selfThere.Address != s.Node.Address:
 		fact += fmt.Sprintf(". %s also runs at %s, with a copy of this data directory", s.Self, selfThere.Address)
 		advice = remedy.Advise("stop buoy on one of the two, move its data directory away, and let it join as a new node")
 	case leader.Silence != "":
-		fact += fmt.Sprintf(". %s does not answer %s: %s", leader.ID, s.Self, leader.Silence)
-		advice = remedy.Advise("open that port to this machine")
+		fact += fmt.Sprintf(". %s cannot connect to %s: %s", s.Self, leader.ID, leader.Silence)
+		advice = remedy.Advise("let this machine connect to %s", leader.Address)
 	}
 	f := NewFinding(NoLeader, fact).WithAdvice(advice).About(s.Self)
 	if o.Health == HealthDegraded {

@@ -42,16 +42,6 @@ func (s *Status) AddLostHolders(all []LostHolder) {
 	}
 }
 
-// findTakeover returns the member that has taken over an address without this node, and serves it.
-func (s Status) findTakeover() (LostHolder, bool) {
-	for _, h := range s.LostHolders {
-		if h.HasTakenOver && h.Accepts {
-			return h, true
-		}
-	}
-	return LostHolder{}, false
-}
-
 // wasMovedByHand reports whether an operator has moved ip to a member that answers, since this node has lost its leader.
 func (s Status) wasMovedByHand(ip Address) bool {
 	return slices.ContainsFunc(s.LostHolders, func(h LostHolder) bool { return h.IP == ip.IP && h.WasGiven })

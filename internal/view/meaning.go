@@ -1,9 +1,6 @@
 package view
 
 import (
-	"fmt"
-	"strings"
-
 	"github.com/buoy-lb/buoy/fsm"
 )
 
@@ -13,12 +10,12 @@ type Meaning struct {
 	// warning while the node is looking for its cluster.
 	Health Health
 	Harm   Harm
-	// Title says what the clients get, if that is why the Health is HealthDegraded. %s is the member or the address.
-	Title  string
-	Alert  Alert
-	Doctor DoctorRule
-	// IsFault says that `buoy history --faults` has such findings.
-	IsFault bool
+	// Verdict says what the clients get, if that is why the Health is HealthDegraded.
+	Verdict string
+	Alert   Alert
+	Doctor  DoctorRule
+	// Topic is the usual Topic of such findings, if `buoy history --faults` has them.
+	Topic Topic
 	// HiddenBy are the codes of findings that say enough. People do not see this finding beside such a one about the same member, or
 	// about all balancers.
 	HiddenBy []Code
@@ -32,8 +29,11 @@ const (
 	AllFails       Harm = iota // the fault explains all others on its machine
 	ClientsFail                // clients get no answer, or errors
 	ClientsMayFail             // some clients may fail now, or nothing would move the address
+	MemberLost                 // a member cannot take over
+	CheckFails                 // a check fails, and the member may still serve
 	NextFault                  // the next fault may reach the clients
 	NextStart                  // only a later start is at risk, or only the operator's view
+	PastFaults                 // the finding is about faults that are over
 )
 
 // Alert is the alert that a finding causes. Its Kind is empty if there is none. In the titles, %s is the member or the address.
@@ -64,24 +64,23 @@ var (
 var Meanings = map[Code]Meaning{
 	NoNetwork:  {Health: HealthDegraded, Harm: AllFails},
 	NoCluster:  {Health: HealthDegraded, Harm: ClientsFail},
-	Unheld:     {Health: HealthDegraded, Harm: ClientsFail, Title: "no member has %s"},
-	HolderDown: {Health: HealthDegraded, Harm: ClientsFail, IsFault: true, Title: "clients are not served on %s"},
+	Unheld:     {Health: HealthDegraded, Harm: ClientsFail, Verdict: verdictNotServed},
+	HolderDown: {Health: HealthDegraded, Harm: ClientsFail, Verdict: verdictNotServed},
 	NoServer: {
-		Health: HealthDegraded, Harm: ClientsFail, IsFault: true, Title: "clients get errors on %s",
+		Health: HealthDegraded, Harm: ClientsFail, Topic: TopicServers, Verdict: "Clients get errors",
 		Alert: Alert{fsm.EventClientsGetErrors, "clients of %s get errors", "%s is served again"},
 	},
 	ClientsCutOff: {
-		Health: HealthDegraded, Harm: ClientsFail, IsFault: true, Title: "clients do not reach %s",
+		Health: HealthDegraded, Harm: ClientsFail, Topic: TopicOutside, Verdict: verdictNotServed,
 		Alert: Alert{fsm.EventClientsCutOff, "clients do not reach %s", "clients reach %s again"},
 	},
 
-	NoLeader:      {Health: HealthWarning, Harm: ClientsMayFail, IsFault: true},
-	ManyElections: {Health: HealthWarning, Harm: ClientsMayFail},
-	Paused:        {Health: HealthWarning, Harm: ClientsMayFail},
-	SlowMove:      {Health: HealthWarning, Harm: ClientsMayFail},
-	Stalls:        {Health: HealthWarning, Harm: ClientsMayFail, IsFault: true},
+	NoLeader: {Health: HealthWarning, Harm: ClientsMayFail, Topic: TopicContact},
+	Paused:   {Health: HealthWarning, Harm: ClientsMayFail},
+	SlowMove: {Health: HealthWarning, Harm: ClientsMayFail},
+	Stalls:   {Health: HealthWarning, Harm: ClientsMayFail, HiddenBy: []Code{Bridged}},
 	Bridged: {
-		Health: HealthWarning, Harm: ClientsMayFail, IsFault: true,
+		Health: HealthWarning, Harm: ClientsMayFail, Topic: TopicBalancer,
 		Alert: Alert{fsm.EventBridged, "HAProxy on %s is down, and the bridge serves its clients", "HAProxy on %s serves again"},
 	},
 	Contested: {
@@ -93,10 +92,10 @@ var Meanings = map[Code]Meaning{
 		Alert: Alert{fsm.EventCertificate, "a certificate on %s expires soon, or has expired", "a certificate on %s has been renewed"},
 	},
 	Backends:    {Health: HealthWarning, Harm: ClientsMayFail},
-	FailedCheck: {Health: HealthWarning, Harm: ClientsMayFail, IsFault: true, Doctor: DoctorObjects, HiddenBy: []Code{HolderDown}},
+	FailedCheck: {Health: HealthWarning, Harm: CheckFails, Doctor: DoctorObjects},
 
 	Unanswered: {
-		Health: HealthWarning, Harm: NextFault, IsFault: true, HiddenBy: []Code{NoLeader},
+		Health: HealthWarning, Harm: MemberLost, Topic: TopicContact, HiddenBy: []Code{NoLeader},
 		Alert: Alert{fsm.EventUnreachable, "%s does not answer", "%s answers again"},
 	},
 	Unconfirmed: {
@@ -124,7 +123,7 @@ var Meanings = map[Code]Meaning{
 	BridgeLines:         {Health: HealthWarning, Harm: NextFault, Doctor: DoctorWarns, Alert: bridgeAlert},
 	BridgeRules:         {Health: HealthWarning, Harm: NextFault, Doctor: DoctorWarns, Alert: bridgeAlert},
 	BridgeStopped:       {Health: HealthWarning, Harm: NextFault, Doctor: DoctorWarns, Alert: bridgeAlert},
-	BridgeBlocked:       {Health: HealthWarning, Harm: NextFault, Alert: bridgeAlert},
+	BridgeBlocked:       {Health: HealthWarning, Harm: NextFault, Alert: bridgeAlert, HiddenBy: []Code{PubliclyUnreachable, ClientsCutOff}},
 	TooFewMembers:       {Health: HealthWarning, Harm: NextFault},
 	NoSpare:             {Health: HealthWarning, Harm: NextFault},
 	HolderVotes:         {Health: HealthWarning, Harm: NextFault},
@@ -133,14 +132,13 @@ var Meanings = map[Code]Meaning{
 	PortClosed:          {Health: HealthWarning, Harm: NextFault},
 	Ineligible:          {Health: HealthWarning, Harm: NextFault},
 	CatchingUp:          {Health: HealthWarning, Harm: NextFault},
-	Damped:              {Health: HealthWarning, Harm: NextFault},
 	Differs:             {Health: HealthWarning, Harm: NextFault},
 	Outdated:            {Health: HealthWarning, Harm: NextFault},
-	CannotWrite:         {Health: HealthWarning, Harm: NextFault, IsFault: true, HiddenBy: []Code{CannotWrite}},
+	CannotWrite:         {Health: HealthWarning, Harm: NextFault, Topic: TopicCloud, HiddenBy: []Code{CannotWrite}},
 	AwaitsAddress:       {Health: HealthWarning, Harm: NextFault},
 	CopiedData:          {Health: HealthWarning, Harm: NextFault},
 	MemberCertificate:   {Health: HealthWarning, Harm: NextFault},
-	PubliclyUnreachable: {Health: HealthWarning, Harm: NextFault, IsFault: true},
+	PubliclyUnreachable: {Health: HealthWarning, Harm: MemberLost, Topic: TopicOutside},
 	ConnectionsLost:     {Health: HealthWarning, Harm: NextFault},
 	Other:               {Health: HealthWarning, Harm: NextFault},
 
@@ -151,6 +149,9 @@ var Meanings = map[Code]Meaning{
 	CannotAlert:      {Health: HealthWarning, Harm: NextStart},
 	LostLogLines:     {Health: HealthWarning, Harm: NextStart},
 	OwnView:          {Health: HealthWarning, Harm: NextStart},
+
+	Damped:        {Health: HealthWarning, Harm: PastFaults},
+	ManyElections: {Health: HealthWarning, Harm: PastFaults},
 }
 
 // Meaning returns what c means. A code of a newer release means the same as Other.
@@ -161,41 +162,24 @@ func (c Code) Meaning() Meaning {
 	return Meanings[Other]
 }
 
-// FormatAlertTitle returns the title of the alert of this kind about subject, or false if no finding causes such an alert.
-func FormatAlertTitle(kind fsm.EventKind, subject string, isOver bool) (string, bool) {
-	for _, m := range Meanings {
-		switch {
-		case m.Alert.Kind != kind:
-		case isOver:
-			return fmt.Sprintf(m.Alert.Over, subject), true
-		default:
-			return fmt.Sprintf(m.Alert.Began, subject), true
-		}
-	}
-	return "", false
-}
-
-// HarmOfAlert returns the Harm of the findings that cause an alert of this kind. It is ClientsFail for any other alert.
-func HarmOfAlert(kind fsm.EventKind) Harm {
+// MeaningOfAlert returns the Meaning of the findings that cause an alert of this kind. For any other alert, the result has no Alert,
+// and the Harm ClientsFail.
+func MeaningOfAlert(kind fsm.EventKind) Meaning {
 	for _, m := range Meanings {
 		if m.Alert.Kind == kind {
-			return m.Harm
+			return m
 		}
 	}
-	return ClientsFail
+	return Meaning{Harm: ClientsFail}
 }
 
-// Title returns what the clients get because of f, or "" if its code has no title, or f does not say where.
-func (f Finding) Title() string {
-	subject := f.Member
-	if f.Code == Unheld {
-		subject = ""
-		if f.Address.IsValid() {
-			subject = f.Address.String()
-		}
+// harm returns the Harm of f, which is usually that of its code.
+func (f Finding) harm() Harm {
+	switch {
+	case f.IsUncertain && f.Health == HealthWarning:
+		return ClientsFail
+	case f.Code == FailedCheck && f.Topic == TopicBalancer:
+		return MemberLost
 	}
-	if subject == "" {
-		return ""
-	}
-	return strings.Replace(f.Code.Meaning().Title, "%s", subject, 1)
+	return f.Code.Meaning().Harm
 }

@@ -3,9 +3,7 @@ package view
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
-	"strings"
 )
 
 // Successor is the first member to take over, and the reason why it is the first.
@@ -29,11 +27,9 @@ func (s Status) findSuccessor() *Successor {
 	why := fmt.Sprintf("priority %d, %s", first.EffectivePriority, describeWhyFirst(first, others))
 	switch {
 	case s.Paused != nil:
-		why += "; not before \"buoy resume\""
-	case s.Pair && !first.Voter:
-		why += fmt.Sprintf("; none if the daemon of %s dies, because it has the vote", s.Raft.Leader)
-	case s.Raft.Tolerates == 0 && !s.Pair:
-		why += fmt.Sprintf("; none if the daemon of %s dies: no majority would be left", s.Raft.Leader)
+		why += ". It does not take over during the pause"
+	case s.Pair && !first.Voter, s.Raft.Tolerates == 0 && !s.Pair:
+		why += fmt.Sprintf(". It can take over only while buoy runs on %s", s.Raft.Leader)
 	}
 	return &Successor{ID: first.ID, Reason: why}
 }
@@ -47,20 +43,9 @@ func describeWhyFirst(next Member, others []Member) string {
 	switch {
 	case next.EffectivePriority > second.EffectivePriority:
 		return "the highest of the other eligible members"
-	case second.PublicFault != "" && next.PublicFault == "":
-		return fmt.Sprintf("because clients would not reach %s", second.ID)
-	case len(second.Lacks) > 0 && !slices.Equal(second.Lacks, next.Lacks):
-		return fmt.Sprintf("because %s lacks %s", second.ID, strings.Join(second.Lacks, ", "))
-	case second.Damped && !next.Damped:
-		return fmt.Sprintf("because %s has failed recently", second.ID)
-	case next.EffectivePriority < second.EffectivePriority:
-		return fmt.Sprintf("because %s may not be able to serve the address", second.ID)
+	case next.EffectivePriority < second.EffectivePriority, second.PublicFault != next.PublicFault, second.Damped != next.Damped,
+		!slices.Equal(second.Lacks, next.Lacks):
+		return "ahead of " + second.ID + ", which has had problems" // The findings name them.
 	}
-	own, _ := netip.ParseAddrPort(next.Address) // The zero value is the lowest address.
-	for _, other := range others {
-		if theirs, _ := netip.ParseAddrPort(other.Address); other.EffectivePriority == next.EffectivePriority && theirs.Compare(own) > 0 {
-			return fmt.Sprintf("tied with %s, which is not known to be as ready yet", other.ID)
-		}
-	}
-	return fmt.Sprintf("tied with %s; the higher IP address wins", second.ID)
+	return "the same as " + second.ID
 }

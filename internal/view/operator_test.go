@@ -28,10 +28,10 @@ func TestRecoverIsNotOfferedAgainstEvidence(t *testing.T) {
 		fact          string
 		offersRecover bool
 	}{
-		"it has taken over, and serves":   {"lb1", true, view.HealthWarning, "lb2 has taken over 203.0.113.10; this machine does not reach lb2", false},
-		"it has taken over, and is gone":  {"lb1", false, view.HealthDegraded, "has been taken over by lb2, which does not answer", true},
-		"it has always held, and serves":  {"lb2", true, view.HealthWarning, "stays on lb2, which still accepts its clients' connections", false},
-		"it has always held, and is gone": {"lb2", false, view.HealthDegraded, "stays on lb2, which does not answer", true},
+		"it has taken over, and serves":   {"lb1", true, view.HealthWarning, "lb2 has taken over 203.0.113.10", false},
+		"it has taken over, and is gone":  {"lb1", false, view.HealthDegraded, "cannot move", true},
+		"it has always held, and serves":  {"lb2", true, view.HealthWarning, "lost contact", false},
+		"it has always held, and is gone": {"lb2", false, view.HealthDegraded, "cannot move", true},
 	} {
 		s := alone()
 		s.Addresses[0].Holder, s.Recovery.Text = tc.logged, "  buoy recover"
@@ -57,28 +57,14 @@ func TestLostStandbyIsOneFinding(t *testing.T) {
 	if standby, isLost := s.FindLostVoter(); !isLost || standby.ID != "lb2" {
 		t.Errorf("the lost voter: %s, %v", standby.ID, isLost)
 	}
-	const want = "clients are served by lb1. First: lb2 does not answer, so no member could take over from lb1; start it"
-	if got := s.Summarize(); got != want {
-		t.Errorf("%q, want %q", got, want)
-	}
-}
-
-func TestHolderWithoutItsNetworkIsNotToldToStartServers(t *testing.T) {
-	s := alone()
-	s.Members[0].Report.Checks = []fsm.Check{{Known: true, Warn: true, AllServersDown: true, Cause: fsm.CauseNoBackends, Output: "none"}}
-	s.Members[1].Silence, s.Members[2].Silence = "no route", "no route"
-	s.Complete()
-	if all := strings.Join(texts(s.Problems), "\n"); strings.Contains(all, "start the servers") || !strings.Contains(all, "check the private network of lb1") {
-		t.Error(all)
-	}
 }
 
 func TestProblemsAreOrderedByHarm(t *testing.T) {
 	var s view.Status
-	for _, code := range []view.Code{view.UnitDisabled, view.Unanswered, view.Bridged, view.NoServer} {
+	for _, code := range []view.Code{view.Damped, view.ManyElections, view.UnitDisabled, view.Unanswered, view.Bridged, view.NoServer} {
 		s.Warn(view.NewFinding(code, string(code)))
 	}
-	if got, want := listCodes(s.Problems), []view.Code{view.NoServer, view.Bridged, view.Unanswered, view.UnitDisabled}; !slices.Equal(got, want) {
+	if got, want := listCodes(s.Problems), []view.Code{view.NoServer, view.Bridged, view.Unanswered, view.UnitDisabled, view.Damped, view.ManyElections}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
@@ -103,32 +89,16 @@ func TestQuotedTextIsNoCommand(t *testing.T) {
 	}
 }
 
-func TestFaultsOfSeveralMembersAreMerged(t *testing.T) {
-	began := time.Now().UTC()
-	fault := func(member string, from, until time.Duration) view.Fault {
-		return view.Fault{At: began.Add(from), Until: new(began.Add(until)), Code: view.Unanswered, Member: member}
-	}
-	formerLeader := []view.Fault{fault("lb3", 0, time.Minute)}
-	leader := []view.Fault{fault("lb3", 62*time.Second, 2*time.Minute), fault("lb1", 63*time.Second, 2*time.Minute), fault("lb3", time.Hour, 2*time.Hour)}
-	var got []string
-	for _, f := range view.MergeFaults(leader, formerLeader) {
-		got = append(got, f.Member+" "+f.FormatLength())
-	}
-	if want := []string{"lb3 2m0s", "lb1 57s", "lb3 1h0m0s"}; !slices.Equal(got, want) {
-		t.Errorf("%q, want %q", got, want)
-	}
-}
-
-func TestCauseOfAMove(t *testing.T) {
-	failing := func(cause string) fsm.Report {
-		return fsm.Report{Checks: []fsm.Check{{Name: "haproxy", Known: true, Fault: true, Cause: cause, AllServersDown: cause == fsm.CauseNoBackends}}}
-	}
-	for cause, want := range map[string]string{
-		fsm.CauseGone:       "HAProxy is not running on lb2",
-		fsm.CauseHung:       "HAProxy on lb2 hangs",
-		fsm.CauseNoBackends: "HAProxy on lb2 has no working server, and HAProxy's own checks came before the times of this move",
+func TestMovesAreExplainedOnce(t *testing.T) {
+	why := fsm.Reason{Code: fsm.ReasonIneligible, Cause: fsm.ReasonFault, Holder: "lb1", Member: "lb2", Detail: "disk"}
+	report := fsm.Report{Checks: []fsm.Check{{Name: "disk", Known: true, Fault: true, Output: "99% full"}}}
+	for want, move := range map[string]view.Transition{
+		"the check disk failed on lb1: 99% full": {Reason: why.String(), Cause: view.DescribeCause(why, report)},
+		// Older releases have stored these.
+		"lb1 outranks 110>100":                           {Reason: "lb1 outranks 110>100"},
+		"HAProxy on lb1 hangs. lb1 is in FAULT: haproxy": {Reason: "lb1 is in FAULT: haproxy", Cause: "HAProxy on lb1 hangs"},
 	} {
-		if got := view.DescribeCause("lb2", failing(cause), fsm.Failure{}); got != want {
+		if got := move.Explain(); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -1,8 +1,6 @@
 package view
 
 import (
-	"slices"
-
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
@@ -23,7 +21,7 @@ func (s Status) hasNoNetwork() bool {
 // addNoNetwork returns found, and the finding that this node has no network. Its remedy replaces all advice about the other members,
 // which are probably well.
 func (s Status) addNoNetwork(found []Finding) []Finding {
-	advice := remedy.Advise("check its links, routes and firewall, beginning with %s", remedy.Command("ip address"))
+	advice := remedy.Advise("check its links, routes and firewall: %s", remedy.Command("ip address"))
 	for i, f := range found {
 		if f.Member != s.Self || f.Code == NoServer {
 			found[i] = f.WithAdvice(advice)
@@ -34,18 +32,4 @@ func (s Status) addNoNetwork(found []Finding) []Finding {
 		fact = s.Self + " has no network: all its links are down"
 	}
 	return append(found, NewFinding(NoNetwork, fact).WithAdvice(advice).About(s.Self))
-}
-
-// blameOwnNetwork corrects the advice to start the servers, if this node reaches neither them nor any other member.
-func (s Status) blameOwnNetwork(found []Finding) {
-	own, _ := s.Own()
-	hasNoServer := slices.ContainsFunc(own.Report.Checks, func(c fsm.Check) bool { return c.AllServersDown })
-	if !hasNoServer || s.reachesAnyMachine() {
-		return
-	}
-	for i, f := range found {
-		if f.Member == s.Self && (f.Code == NoServer || f.Remedy == adviceStartServers.Text) {
-			found[i] = f.Advise("check the private network of %s with %s: it reaches no other member either", s.Self, remedy.Command("ip address"))
-		}
-	}
 }

@@ -15,7 +15,7 @@ func (s *Status) ExplainOwnSilence(own Status) {
 	problems := slices.Clone(s.Problems)
 	for i, f := range problems {
 		if s.isAboutOwnSilence(f) {
-			problems[i] = NewFinding(f.Code, s.describeOwnPortClosed()).WithAdvice(s.adviseOnOwnPort()).About(s.Self)
+			problems[i] = NewFinding(f.Code, "the others cannot reach this machine on port "+s.ownPort()).WithAdvice(s.adviseOnOwnPort()).About(s.Self)
 		}
 	}
 	s.setProblems(problems)
@@ -37,12 +37,7 @@ func (s Status) UnreachedLeader() []Finding {
 		return nil
 	}
 	fact := fmt.Sprintf("%s cannot reach %s at %s", s.Self, leader.ID, leader.Address)
-	return []Finding{NewFinding(PortClosed, fact).Advise("open that port in the firewall there, as %s there says", remedy.Status).About(leader.ID)}
-}
-
-// describeOwnPortClosed returns the fact that the members' port of this node is closed to the others.
-func (s Status) describeOwnPortClosed() string {
-	return "the others cannot reach this machine on port " + s.ownPort()
+	return []Finding{NewFinding(PortClosed, fact).Advise("open that port in the firewall there. The status there has the command: %s", remedy.Status).About(leader.ID)}
 }
 
 // adviseOnOwnPort returns what to do if the others cannot reach this node.
@@ -50,7 +45,7 @@ func (s Status) adviseOnOwnPort() remedy.Advice {
 	if s.OpenPort.Text != "" {
 		return s.OpenPort
 	}
-	return remedy.Advise("open this port in the firewalls of this machine and of its network, such as with %s, or correct node.advertise",
+	return remedy.Advise("correct node.advertise, or open this port in the firewalls of this machine and of its network. With ufw: %s",
 		remedy.Commandf("sudo ufw allow %s/tcp", s.ownPort()))
 }
 

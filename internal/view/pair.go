@@ -53,26 +53,7 @@ func (s Status) describeVote() string {
 	case holder.ID != voter.ID:
 		return fmt.Sprintf("%s has the vote, because %s has the address", voter.ID, holder.ID)
 	}
-	return fmt.Sprintf("%s has the vote as well as the address, because %s", voter.ID, s.PartnerOf(voter.ID).describeWhyNoVote())
-}
-
-// describeWhyNoVote returns why m, the standby of a pair, has not got the vote from the holder.
-func (m Member) describeWhyNoVote() string {
-	switch {
-	case m.Off:
-		return m.ID + " is switched off"
-	case m.State == StateUnreachable:
-		return m.ID + " does not answer"
-	case m.Report.State.IsEnding():
-		return m.ID + " is about to stop"
-	case m.AwaitsAddress:
-		return m.DescribeAwaitedAddress()
-	case m.Report.ClaimFault != "":
-		return m.ID + " cannot write to the cloud"
-	case m.CatchingUp || m.ReasonCode == fsm.ReasonLagging:
-		return m.ID + " does not have the newest entries yet"
-	}
-	return m.ID + " has not taken over the vote yet"
+	return fmt.Sprintf("%s has the vote as well as the address, until %s is ready to take the vote", voter.ID, s.PartnerOf(voter.ID).ID)
 }
 
 // holderVoteFindings returns a warning if the holder of a pair has had a vote for too long. The standby could then not take
@@ -84,10 +65,7 @@ func (s Status) holderVoteFindings() []Finding {
 	}
 	standby := s.PartnerOf(holder.ID)
 	fact := fmt.Sprintf("the pair would not survive the loss of %s, which has the address and a vote", holder.ID)
-	if !standby.Voter {
-		fact += ", because " + standby.describeWhyNoVote()
-	}
-	return []Finding{NewFinding(HolderVotes, fact).Advise("%s on %s may say why", remedy.Doctor, standby.ID).About(standby.ID)}
+	return []Finding{NewFinding(HolderVotes, fact).Advise("find the cause on %s: %s", standby.ID, remedy.Doctor).About(standby.ID)}
 }
 
 // blindPairFindings returns a warning if the standby of a pair has found that it could not tell whether a silent holder serves.
@@ -119,7 +97,7 @@ func (s Status) blindPairFindings() []Finding {
 	if o := standby.Report.Outside; o != nil && o.PublicReplaced && rehearsal.FindBlindness() != fsm.RehearsalNoAnswer {
 		todo = AdviceOnChangingAddresses
 	}
-	fact := fmt.Sprintf("the standby %s %s: if the members lose contact, %s", standby.ID, cause, risk)
+	fact := fmt.Sprintf("the standby %s %s. If the members lose contact, %s", standby.ID, cause, risk)
 	return []Finding{NewFinding(PairBlind, fact).Advise("%s", todo).About(standby.ID)}
 }
 
@@ -133,40 +111,26 @@ func (s Status) areElectionsHarmless() bool {
 // MayServe reports whether m is a holder that does not answer this node, while nothing shows that its clients fail.
 func (m Member) MayServe() bool { return m.Comparison != nil && !m.Comparison.HolderFails }
 
-// lostPartnerFinding returns what to do about the member m of a pair, which does not answer the leader.
-func (s Status) lostPartnerFinding(m Member) Finding {
-	partner := s.PartnerOf(m.ID).ID
-	fact, advice := describeLostPartner(m, partner), adviseOnLostPartner(partner)
+// explainLostPartner adapts f, which says that the member m of a pair does not answer, to what is known about its clients.
+func (s Status) explainLostPartner(f Finding, m Member) Finding {
+	partner := s.PartnerOf(m.ID)
 	switch {
-	case m.Off:
-		advice = remedy.Advise("start it")
 	case m.MayServe() && m.Comparison.HolderServes:
-		fact = m.ID + " does not answer, but serves its clients"
-		advice = remedy.Advise("repair the network between the members: %s there says what fails", remedy.Doctor)
+		return f.addSentence("It still serves its clients").WithAdvice(adviceRepairNetwork)
 	case m.MayServe():
-		fact = m.ID + " does not answer, and whether it serves its clients is not known"
-		advice = remedy.Advise("try the site from outside")
-		if s.PartnerOf(m.ID).Eligible {
-			advice = advice.Append(", and if it does not answer, move the address with %s", remedy.Commandf("buoy transfer %s", partner))
+		f = f.addSentence("buoy cannot tell whether it still serves its clients").Advise("try the site from outside")
+		f.IsUncertain = true
+		if partner.Eligible {
+			return f.WithAdvice(f.Advice().Append(". If it is down, move the address: %s", remedy.Commandf("sudo buoy transfer %s", partner.ID)))
 		}
-	case m.Comparison != nil: // It is the holder, whose clients have a finding of their own.
-		fact = m.ID + " does not answer"
+		return f
+	case !s.Holds(m):
+		f = f.addSentence("No member could take over from %s", partner.ID)
 	}
-	return NewFinding(Unanswered, fact).WithAdvice(advice).About(m.ID)
-}
-
-// describeLostPartner returns the fact that a pair has lost its standby m.
-func describeLostPartner(m Member, holder string) string {
-	state := "does not answer"
-	if m.Off {
-		state = "is switched off"
+	if m.Off && !m.Voter {
+		return f
 	}
-	return fmt.Sprintf("%s %s, so no member could take over from %s", m.ID, state, holder)
-}
-
-// adviseOnLostPartner returns what to do if a pair has only the member survivor left.
-func adviseOnLostPartner(survivor string) remedy.Advice {
-	return remedy.Advise("start it. If it is gone for good, replace it: %s on %s says how", commandInvite, survivor)
+	return f.Advise("start the machine, and buoy on it. If it is gone for good, invite a new one on %s: %s", partner.ID, commandInvite)
 }
 
 // isOwnHoldUnconfirmed reports whether the log names this node, a member of a pair without a leader, as the holder, and the

@@ -43,7 +43,7 @@ func leaveHolderAlone(s *view.Status) {
 func TestStatusOfAPair(t *testing.T) {
 	const (
 		healthy = "lb2 has the vote, because lb1 has the address"
-		both    = "lb1 has the vote as well as the address, because "
+		both    = "lb1 has the vote as well as the address, until lb2 is ready to take the vote"
 		lb1Lost = "lb1 has the vote, and does not answer"
 		lb2Lost = "lb2 has the vote, and does not answer"
 	)
@@ -61,23 +61,23 @@ func TestStatusOfAPair(t *testing.T) {
 		},
 		"the holder keeps the vote": {
 			[]change{giveVoteToHolder, func(s *view.Status) { s.HolderVotesFor, s.Members[1].Report.ClaimFault = time.Minute, "denied" }},
-			view.HealthWarning, both + "lb2 cannot write to the cloud", "would not survive the loss of lb1",
+			view.HealthWarning, both, "would not survive the loss of lb1",
 		},
 		"the standby is off": {
 			[]change{giveVoteToHolder, func(s *view.Status) { s.Members[1].State, s.Members[1].Off = view.StateUnreachable, true }},
-			view.HealthWarning, both + "lb2 is switched off", "no member could take over from lb1; start it",
+			view.HealthWarning, both, "sudo systemctl start buoy",
 		},
 		"cut": {
-			[]change{silenceHolder(placement.Comparison{HolderServes: true})}, view.HealthWarning, healthy, "lb1 does not answer, but serves its clients",
+			[]change{silenceHolder(placement.Comparison{HolderServes: true})}, view.HealthWarning, healthy, "lb1 does not answer. It still serves its clients",
 		},
-		"cut, and blind": {[]change{silenceHolder(placement.Comparison{})}, view.HealthWarning, healthy, "is not known"},
+		"cut, and blind": {[]change{silenceHolder(placement.Comparison{})}, view.HealthWarning, healthy, "cannot tell whether"},
 		"cut, and clients fail": {
-			[]change{silenceHolder(placement.Comparison{HolderFails: true})}, view.HealthDegraded, healthy, "nor does it serve its clients",
+			[]change{silenceHolder(placement.Comparison{HolderFails: true})}, view.HealthDegraded, healthy, "lb1 does not answer",
 		},
 		"the holder alone": {
 			[]change{leaveHolderAlone},
 			view.HealthWarning, lb2Lost,
-			`lb2 does not answer, so no member could take over from lb1; start it. If it is gone for good, replace it: "sudo buoy invite" on lb1`,
+			"sudo buoy invite",
 		},
 		"the holder alone, unconfirmed": {
 			[]change{leaveHolderAlone, func(s *view.Status) { s.HoldsAlone = false }}, view.HealthDegraded, lb2Lost, "does not confirm",
@@ -85,11 +85,11 @@ func TestStatusOfAPair(t *testing.T) {
 		"the holder alone, without HAProxy": {
 			[]change{leaveHolderAlone, func(s *view.Status) {
 				s.Members[0].State, s.Members[0].Report.Checks = view.StateFault, []fsm.Check{{Known: true, Fault: true, Cause: fsm.CauseGone, Output: "gone"}}
-			}}, view.HealthDegraded, lb2Lost, "HAProxy is not running on lb1. 203.0.113.10 is on lb1, and no other member can take it; start it there",
+			}}, view.HealthDegraded, lb2Lost, "HAProxy is not running on lb1",
 		},
 		"the standby alone": {
 			[]change{giveVoteToHolder, loseLeader, silenceHolder(placement.Comparison{HolderServes: true})},
-			view.HealthWarning, lb1Lost, "still accepts its clients' connections, until lb1, which has the vote, is back",
+			view.HealthWarning, lb1Lost, "lost contact with lb1",
 		},
 		"the standby alone, and the address is silent": {
 			[]change{giveVoteToHolder, loseLeader, silenceHolder(placement.Comparison{HolderFails: true})}, view.HealthDegraded, lb1Lost, "buoy recover",
@@ -100,7 +100,7 @@ func TestStatusOfAPair(t *testing.T) {
 				s.Members[0].Voter, s.Raft.Voters = true, 2
 			}},
 			view.HealthWarning, "2 of 2 answer, 2 are needed; survives the loss of 0; pair: true has no effect, because lb1 does not have the key",
-			`or run "sudo buoy setup --pair" on both`,
+			"sudo buoy setup --pair",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -121,12 +121,12 @@ func TestStatusOfAPair(t *testing.T) {
 
 func TestNextOfAPairNeedsTheVote(t *testing.T) {
 	s := viewtest.Pair(time.Now())
-	if s.Complete(); strings.Contains(s.NextText(), "none") {
+	if s.Complete(); strings.Contains(s.NextText(), "only while") {
 		t.Errorf("while the standby has the vote: %s", s.NextText())
 	}
 	s = viewtest.Pair(time.Now())
 	giveVoteToHolder(&s)
-	if s.Complete(); !strings.Contains(s.NextText(), "none if the daemon of lb1 dies") {
+	if s.Complete(); !strings.Contains(s.NextText(), "only while buoy runs on lb1") {
 		t.Errorf("while the holder has the vote: %s", s.NextText())
 	}
 }

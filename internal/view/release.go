@@ -22,7 +22,7 @@ func (s Status) releaseFindings() (found []Finding) {
 		}
 		fact := fmt.Sprintf("%s runs buoy %s, which is too old to share a cluster with %s, so a failover may fail", m.ID, m.Version, s.Self)
 		found = append(found, NewFinding(Outdated, fact).About(m.ID).
-			Advise("upgrade %s now; the safe way is to upgrade all members one release at a time", m.ID))
+			Advise("upgrade %s now. The safe way is to upgrade all members one release at a time", m.ID))
 	}
 	return found
 }

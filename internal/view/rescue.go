@@ -2,7 +2,6 @@ package view
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
@@ -27,7 +26,7 @@ func (s Status) adviseOnManualMove() (advice remedy.Advice) {
 		planned[i].Holder = target.ID
 		advice = advice.Append(". To serve the clients now, point %s at %s in the cloud's console", ip.IP, target.ID)
 		if target.ID == s.Self && s.AssignCommand != "" {
-			advice = advice.Append(", or with %s", remedy.Commandf("%s %s %s", s.AssignCommand, ip.IP, target.Instance))
+			advice = advice.Append(", or run: %s", remedy.Commandf("%s %s %s", s.AssignCommand, ip.IP, target.Instance))
 		}
 	}
 	return advice
@@ -58,12 +57,8 @@ func (s Status) adviseOnRecovery() remedy.Advice {
 	if s.Recovery.Text == "" || slices.ContainsFunc(s.Members, runs) {
 		return remedy.Advice{}
 	}
-	areGone := "the others are gone for good"
-	if s.Pair {
-		areGone = s.PartnerOf(s.Self).ID + " is gone for good"
-	}
 	if slices.ContainsFunc(s.Addresses, s.wasMovedByHand) { // The clients are rescued, so there is time to read about the risk.
-		return remedy.Advise(". If %s, read /usr/share/doc/buoy/docs/membership.md#after-the-majority-was-lost", areGone)
+		return remedy.Advise(". If the rest of the cluster is gone for good, read /usr/share/doc/buoy/docs/membership.md#after-the-majority-was-lost")
 	}
 	var survivors []string
 	for _, m := range s.Members {
@@ -73,7 +68,7 @@ func (s Status) adviseOnRecovery() remedy.Advice {
 	}
 	first := ""
 	if len(survivors) > 0 {
-		first = " stop buoy on " + strings.Join(survivors, " and ") + ", and type here"
+		first = "stop buoy on " + joinNames(survivors, "and") + ", then "
 	}
-	return remedy.Advise(". Only if %s, not just isolated:%s\n%s", areGone, first, s.Recovery)
+	return remedy.Advise(".\nOnly if the rest of the cluster is gone for good, not just isolated, %srecover it here:\n%s", first, s.Recovery)
 }

@@ -58,8 +58,8 @@ func TestStatusFollowsAMoveByHand(t *testing.T) {
 		s.AddLostHolders([]view.LostHolder{{IP: s.Addresses[0].IP, Member: "lb1"}})
 		s.Diagnose()
 		all := strings.Join(texts(s.Problems), "\n")
-		if s.DescribeClients() != "clients are served by lb1" || s.IsSettled() || strings.Contains(all, "recover") || strings.Contains(all, "assign") {
-			t.Errorf("pair=%v: %s:\n%s", isPair, s.DescribeClients(), all)
+		if s.Verdict() != "Clients are served by lb1" || s.IsSettled() || strings.Contains(all, "recover") || strings.Contains(all, "assign") {
+			t.Errorf("pair=%v: %s:\n%s", isPair, s.Verdict(), all)
 		}
 	}
 }

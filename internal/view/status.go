@@ -143,6 +143,11 @@ func (s Status) Member(id string) (Member, bool) {
 	return Member{}, false
 }
 
+// Holds reports whether m has an address.
+func (s Status) Holds(m Member) bool {
+	return slices.ContainsFunc(s.Addresses, func(ip Address) bool { return ip.Holder == m.ID })
+}
+
 // Clone returns a copy of s whose lists the caller may change.
 func (s Status) Clone() Status {
 	s.Members, s.Addresses = slices.Clone(s.Members), slices.Clone(s.Addresses)

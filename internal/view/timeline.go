@@ -2,8 +2,12 @@ package view
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 const (
@@ -11,6 +15,10 @@ const (
 	MaxFaults = 100
 	// SameFaultGap is the longest pause between two records that count as one fault. A new leader needs a moment to see it again.
 	SameFaultGap = 5 * time.Second
+	// FaultSaveInterval is how often a node stores a fault that lasts. A daemon that is killed loses that much of the fault.
+	FaultSaveInterval = 10 * time.Second
+	// recoveryTime is how long the checks of a member may need to pass after it has returned.
+	recoveryTime = 20 * time.Second
 	// maxRecordedText is how many characters of a fact are kept for later.
 	maxRecordedText = 200
 )
@@ -21,61 +29,121 @@ type Timeline struct {
 	Faults []Fault      `json:"faults"`
 }
 
-// Fault is a finding that a member has seen for a while, whether it has moved an address or not.
+// Event is a move or a fault, in one list of both. Exactly one of the two is set.
+type Event struct {
+	At    time.Time   `json:"at"`
+	Move  *Transition `json:"move,omitempty"`
+	Fault *Fault      `json:"fault,omitempty"`
+}
+
+// Events returns the moves since the given time, and the faults that had not ended by then, the oldest first.
+func (t Timeline) Events(since time.Time) []Event {
+	events := []Event{}
+	for _, f := range t.Faults {
+		if f.Until == nil || !f.Until.Before(since) {
+			events = append(events, Event{At: f.At, Fault: &f})
+		}
+	}
+	for _, m := range t.Moves {
+		if !m.At.Before(since) {
+			events = append(events, Event{At: m.At, Move: &m})
+		}
+	}
+	if len(t.Faults) > 0 { // Moves alone stay in the order of the log, whatever the leaders' clocks have said.
+		slices.SortStableFunc(events, func(a, b Event) int { return a.At.Compare(b.At) })
+	}
+	return events
+}
+
+// Topic is the part of a member that has failed. One incident causes several findings, which have the same Topic.
+type Topic string
+
+// The topics. Each of the operator's own checks is a Topic too.
+const (
+	TopicBalancer Topic = "balancer" // HAProxy has ended, or hangs
+	TopicServers  Topic = "servers"  // requests fail behind HAProxy
+	TopicOutside  Topic = "outside"  // clients cannot reach the member
+	TopicContact  Topic = "contact"  // the other members cannot reach it
+	TopicCloud    Topic = "cloud"    // it cannot write to the cloud
+)
+
+// Fault is a finding that a member has recorded for a while, whether it has moved an address or not. In a Timeline it is a whole
+// incident, which MergeFaults has made of such records.
 type Fault struct {
 	At time.Time `json:"at"`
-	// Until is null while the fault lasts.
-	Until  *time.Time `json:"until"`
-	Code   Code       `json:"code"`
-	Health Health     `json:"health"`
-	// Member is the name of the faulty member. Fact is the finding without its remedy.
+	// Until is null while the fault lasts. AtLeast says that nobody saw its end, so that it may have lasted longer.
+	Until   *time.Time `json:"until"`
+	AtLeast bool       `json:"at_least,omitempty"`
+	Code    Code       `json:"code"`
+	// Health is HealthDegraded if clients were affected for most of the time. Outages are the times at which they were.
+	Health  Health `json:"health"`
+	Outages []Span `json:"outages,omitempty"`
+	// Member is the name of the faulty member, and SeenBy that of the member that has recorded the fault. Fact is the cause.
 	Member string `json:"member"`
+	SeenBy string `json:"seen_by,omitempty"`
+	Topic  Topic  `json:"topic,omitempty"`
 	Fact   string `json:"fact"`
 }
 
-// NewFault returns the Fault that begins with the finding f.
-func NewFault(f Finding, now time.Time) Fault {
-	return Fault{At: now.UTC(), Code: f.Code, Health: f.Health, Member: f.Member, Fact: shorten(f.Fact())}
+// Span is a stretch of time.
+type Span struct {
+	At    time.Time `json:"at"`
+	Until time.Time `json:"until"`
 }
 
-// shorten returns text, cut to maxRecordedText characters.
-func shorten(text string) string {
-	if letters := []rune(text); len(letters) > maxRecordedText {
-		return string(letters[:maxRecordedText-1]) + "…"
+// NewFault returns the Fault that begins when the member seenBy has the finding f.
+func NewFault(f Finding, seenBy string, now time.Time) Fault {
+	cause, _, _ := strings.Cut(f.Fact(), ". ")
+	if f.IsUncertain {
+		f.Health = HealthWarning // It is not known to be an outage.
 	}
-	return text
+	return Fault{At: now.UTC(), Code: f.Code, Health: f.Health, Member: f.Member, SeenBy: seenBy, Topic: f.Topic, Fact: oneline.Within(cause, maxRecordedText)}
+}
+
+// End returns when f has ended, or now if it lasts. That is never before its beginning, whatever the clocks have said.
+func (f Fault) End(now time.Time) time.Time {
+	return f.At.Add(max(cmp.Or(f.Until, &now).Sub(f.At), 0))
 }
 
 // FormatLength returns how long f has lasted.
 func (f Fault) FormatLength() string {
 	if f.Until == nil {
-		return "lasts"
+		return "ongoing"
 	}
-	return FormatMillis(RoundToMillis(f.Until.Sub(f.At)))
+	length := FormatMillis(RoundToMillis(f.End(*f.Until).Sub(f.At)))
+	if f.AtLeast {
+		return "at least " + length
+	}
+	return length
 }
 
-// Continues reports whether f is the same fault as earlier, which has not begun after it.
+// Explain returns the cause of f, and what it has meant for the clients. An outage begins before buoy notices it.
+func (f Fault) Explain() string {
+	switch outage := f.measureOutages(); {
+	case outage > 0 && f.Code == NoLeader: // A node without a leader cannot be sure.
+		return f.Fact + ". Clients were probably not served"
+	case outage > 0:
+		return fmt.Sprintf("%s. Clients were affected for at least %s", f.Fact, FormatMillis(RoundToMillis(outage)))
+	case f.Code == Bridged:
+		return f.Fact + ". The bridge relayed its clients"
+	}
+	return f.Fact
+}
+
+func (f Fault) measureOutages() (total time.Duration) {
+	for _, o := range f.Outages {
+		total += o.Until.Sub(o.At)
+	}
+	return total
+}
+
+// Continues reports whether f belongs to the same incident as earlier. The records of older releases have no Topic.
 func (f Fault) Continues(earlier Fault) bool {
-	isAdjacent := earlier.Until == nil || f.At.Sub(*earlier.Until) <= SameFaultGap
-	return f.Code == earlier.Code && f.Member == earlier.Member && isAdjacent
-}
-
-// MergeFaults returns the newest faults of several members' records, each fault once.
-func MergeFaults(records ...[]Fault) []Fault {
-	all := slices.Concat(records...)
-	slices.SortStableFunc(all, func(a, b Fault) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Code, b.Code)) })
-	merged := []Fault{}
-	for _, f := range all {
-		i := slices.IndexFunc(merged, f.Continues)
-		if i < 0 {
-			merged = append(merged, f)
-			continue
-		}
-		same := &merged[i]
-		if same.Until != nil && (f.Until == nil || f.Until.After(*same.Until)) {
-			same.Until = f.Until
-		}
-		same.Health = min(same.Health, f.Health) // "degraded" comes before "warning".
+	gap := SameFaultGap
+	if earlier.AtLeast {
+		gap += 2 * FaultSaveInterval
 	}
-	return merged[max(0, len(merged)-MaxFaults):]
+	isAdjacent := earlier.Until == nil || (!f.At.Before(earlier.At) && f.At.Sub(*earlier.Until) <= gap)
+	isAlike := f.Fact == earlier.Fact || (f.Topic == earlier.Topic && f.Topic != "")
+	return f.Member == earlier.Member && isAlike && isAdjacent
 }

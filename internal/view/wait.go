@@ -1,7 +1,7 @@
 package view
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -21,23 +21,30 @@ type Wait struct {
 	Until *time.Time `json:"until"`
 }
 
-// waitEnds has the codes of all reasons that are a wait. The text says with which event the wait ends if it has no time; %s stands
-// for the member that would get the address.
-var waitEnds = map[fsm.Code]string{
-	fsm.ReasonWaiting: "", fsm.ReasonRestarting: "", fsm.ReasonBridged: "", fsm.ReasonReturning: "",
-	fsm.ReasonFailedTrial: "", fsm.ReasonPoorTarget: "", fsm.ReasonMayPass: "",
-	fsm.ReasonDelayed: "", fsm.ReasonDamped: "", fsm.ReasonRefused: "",
+// The usual ends of a wait.
+const (
+	endsWithMove   = "Unless {holder} recovers, the address moves at {time}"
+	endsWithTrial  = "Unless {holder} recovers, the address moves to {member} at {time}"
+	endsWithReturn = "The address moves to {member} at {time}"
+)
 
-	fsm.ReasonOnTrial:         "that failure has been gone for ten minutes",
-	fsm.ReasonMayServe:        "the holder answers again, or the standby would serve better",
-	fsm.ReasonNoPreempt:       "the holder fails",
-	fsm.ReasonWasSilent:       "a failover needs %s",
-	fsm.ReasonMayNotBeReached: "%s answers the probes steadily",
-	fsm.ReasonNoServer:        "a server behind %s passes its check",
-	fsm.ReasonLacks:           "%s serves all that the holder serves",
-	fsm.ReasonMayNotHelp:      "%s has a working server for what clients miss",
-	fsm.ReasonExcused:         "the holder has recovered",
-	fsm.ReasonPreviousRelease: "all members are upgraded",
+// waitEnds has the codes of all reasons that are a wait, and the sentence that says how the wait ends.
+var waitEnds = map[fsm.Code]string{
+	fsm.ReasonWaiting: endsWithMove, fsm.ReasonRestarting: endsWithMove, fsm.ReasonBridged: endsWithMove,
+	fsm.ReasonReturning: endsWithMove, fsm.ReasonMayPass: endsWithMove,
+	fsm.ReasonFailedTrial: endsWithTrial, fsm.ReasonPoorTarget: endsWithTrial,
+	fsm.ReasonDelayed: endsWithReturn, fsm.ReasonDamped: endsWithReturn, fsm.ReasonOnTrial: endsWithReturn,
+
+	fsm.ReasonRefused:         "buoy tries again at {time}",
+	fsm.ReasonMayServe:        "The address moves only if the standby would serve them better",
+	fsm.ReasonNoPreempt:       "The address stays until {holder} fails",
+	fsm.ReasonWasSilent:       "Only a failover or a transfer moves it back",
+	fsm.ReasonMayNotBeReached: "The address stays on {holder} until {member} is steadily reachable from outside",
+	fsm.ReasonNoServer:        "The address stays on {holder} until {member} has a working server",
+	fsm.ReasonLacks:           "The address stays on {holder} until {member} can serve the same backends",
+	fsm.ReasonMayNotHelp:      "The address stays until {member} has a working server",
+	fsm.ReasonExcused:         "It stays until {holder} has recovered",
+	fsm.ReasonPreviousRelease: "The address stays until all members are upgraded",
 }
 
 // AddWaits adds why the addresses wait. The placements are the leader's, in the order of Addresses. Call it before Complete.
@@ -52,41 +59,62 @@ func (s *Status) AddWaits(placements []placement.Placement) {
 // roundUp returns the first full second that is not before t, so that the status does not change with each step.
 func roundUp(t time.Time) time.Time { return t.Add(time.Second - 1).Truncate(time.Second) }
 
-// describeWait returns why and until when ip waits, as one or two clauses. ip.Wait must not be nil.
+// describeWait returns why ip waits, and how that ends. ip.Wait must not be nil.
 func (s Status) describeWait(ip Address) string {
-	w := ip.Wait
-	end := strings.ReplaceAll(waitEnds[w.Code], "%s", w.Member)
+	w, when := ip.Wait, "ten minutes after the fault has ended"
 	if w.Until != nil {
-		end = w.Until.Local().Format(time.TimeOnly)
+		when = "at " + w.Until.Local().Format(time.TimeOnly)
 	}
-	return fmt.Sprintf("it stays until %s, because %s", end, strings.ReplaceAll(w.Reason, "; ", ", but "))
+	end := strings.NewReplacer("{holder}", ip.Holder, "{member}", cmp.Or(w.Member, "another member"), "at {time}", when).Replace(waitEnds[w.Code])
+	isAboutTarget := w.Code == fsm.ReasonLacks || w.Code == fsm.ReasonMayNotBeReached || w.Code == fsm.ReasonNoServer
+	if isAboutTarget {
+		return end // That sentence implies the reason, and the member's fault is a finding of its own.
+	}
+	return s.capitalize(w.Reason) + ". " + end
 }
 
-// offerTransfer returns advice, continued by format, in which %s stands for the command that moves ip now. It returns advice
+// ExplainStay returns what keeps ip at its holder: an operator's transfer, or a wait that no finding has explained.
+func (s Status) ExplainStay(ip Address) []Line {
+	isExplained := slices.ContainsFunc(s.Problems, func(f Finding) bool {
+		return (f.Address == ip.IP && f.Health == HealthDegraded) || (f.Code == Damped && ip.isWaitingForDamped())
+	})
+	switch {
+	case ip.Pinned != nil:
+		return s.splitIntoLines(remedy.Advise("an operator's transfer has kept it here since %s. To follow the priorities again: %s",
+			formatTimeOfDay(s.Time, ip.Pinned.Since), s.formatTransferCommand(ip, ip.Pinned.Instead)))
+	case ip.Wait != nil && !isExplained:
+		return []Line{{Text: s.describeWait(ip) + "."}}
+	}
+	return nil
+}
+
+// isWaitingForDamped reports whether ip would move to a member if that were not damped.
+func (ip Address) isWaitingForDamped() bool {
+	return ip.Wait != nil && ip.Wait.Code == fsm.ReasonDamped
+}
+
+// offerTransfer returns f with the command that moves ip to target now, or to the best member if target is "". It returns f
 // unchanged if that command would be refused.
-func (s Status) offerTransfer(advice remedy.Advice, format string, ip Address) remedy.Advice {
+func (s Status) offerTransfer(f Finding, ip Address, target string) Finding {
 	if ip.Verdict.NoTarget {
-		return advice
+		return f
 	}
-	target := ""
-	if ip.Wait != nil && ip.Wait.Until != nil {
-		target = ip.Wait.Member
-	}
-	return advice.Append(format, s.formatTransferCommand(ip, target))
+	return f.WithAdvice(f.Advice().Append(". To move the address now: %s", s.formatTransferCommand(ip, target)))
 }
 
-// dampedFinding returns the warning that m is damped. Once m has recovered, it names the transfer that ends the damping: to m if an
-// address is waiting to return there, and otherwise to the holder.
+// dampedFinding returns the warning that m is damped. Once m has recovered, it names the transfer that ends the damping: to the
+// member for which an address is waiting, and otherwise to the holder.
 func (s Status) dampedFinding(m Member) Finding {
-	fact := fmt.Sprintf("%s has failed %d times in %.0f minutes, and is damped: it gets the address only if no other member can have it",
-		m.ID, m.Faults, fsm.FaultWindow.Minutes())
-	advice := remedy.Advise("that ends by itself, and %s shows the faults", commandHistory)
-	if i := slices.IndexFunc(s.Addresses, func(ip Address) bool { return ip.Wait != nil && ip.Wait.Code == fsm.ReasonDamped }); i >= 0 {
-		advice = s.offerTransfer(advice, ". %s ends it now, and moves the address", s.Addresses[i])
-	} else if m.Eligible && len(s.Addresses) > 0 && s.Addresses[0].isAtRest() {
-		advice = advice.Append(". %s ends it now, and moves nothing", s.formatTransferCommand(s.Addresses[0], s.Addresses[0].Holder))
+	f := NewFinding(Damped, m.ID+" has failed repeatedly in the last ten minutes").
+		addSentence("Such a member is damped: it gets the address only as a last resort").Advise("this ends by itself")
+	if i := slices.IndexFunc(s.Addresses, Address.isWaitingForDamped); i >= 0 {
+		ip := s.Addresses[i]
+		return s.offerTransfer(f.Advise("the address returns to %s at %s", ip.Wait.Member, ip.Wait.Until.Local().Format(time.TimeOnly)), ip, ip.Wait.Member)
 	}
-	return NewFinding(Damped, fact).WithAdvice(advice)
+	if m.Eligible && len(s.Addresses) > 0 && s.Addresses[0].isAtRest() {
+		return f.Advise("this ends by itself. To end it now, without a move: %s", s.formatTransferCommand(s.Addresses[0], s.Addresses[0].Holder))
+	}
+	return f
 }
 
 // isAtRest reports whether the address is at its holder, and is neither moving nor waiting to move.
@@ -100,10 +128,13 @@ func (s Status) stallFindings() (found []Finding) {
 		if ip.Verdict.Stalls == 0 || ip.Verdict.Dead {
 			continue
 		}
-		fact := fmt.Sprintf("the balancer on %s pauses for longer than its check waits, and %s moves only if a pause lasts for %v",
-			ip.Holder, ip.IP, ip.Verdict.Stalls)
-		found = append(found, NewFinding(Stalls, fact).About(ip.Holder).At(ip.IP).
-			Advise("find what blocks it, such as Lua code or a lack of processor time, or raise timeout in its check in buoy.yaml"))
+		f := NewFinding(Stalls, "the balancer on "+ip.Holder+" pauses for longer than its health check allows").About(ip.Holder).At(ip.IP)
+		if ip.Wait != nil && slices.Contains([]string{endsWithMove, endsWithTrial}, waitEnds[ip.Wait.Code]) { // It is pausing now.
+			f.Topic = TopicBalancer
+		} else {
+			f = f.addSentence("The address moves only if a pause lasts %v", ip.Verdict.Stalls)
+		}
+		found = append(found, f.Advise("find what blocks it, such as Lua code or a lack of CPU time, or raise timeout in its check in buoy.yaml"))
 	}
 	return found
 }

@@ -25,10 +25,10 @@ func TestBackends(t *testing.T) {
 
 	const withoutSite = "sed -i '/server app/d' /etc/haproxy/haproxy.cfg; systemctl reload haproxy"
 	s.machines[2].run(withoutSite)
-	first.until("a standby is a warning", "buoy status --check | tr -s '\n ' ' '", "lb3 could not serve app")
+	first.until("a standby is a warning", "buoy status --check | tr -s '\n ' ' '", "lb3 cannot serve backend app")
 	first.run(withoutSite)
 	s.served("lb2")
-	first.until("the move has its reason", "buoy history --json", "its clients miss app")
+	first.until("the move has its reason", "buoy history --json", "could not serve backend app")
 
 	for _, m := range []*machine{first, s.machines[2]} {
 		m.run("cp good.cfg /etc/haproxy/haproxy.cfg; systemctl reload haproxy")
@@ -36,7 +36,7 @@ func TestBackends(t *testing.T) {
 	first.awaitWell("lb2")
 	s.machines[1].run("sed -i '/bind :8000/d' /etc/haproxy/haproxy.cfg; systemctl reload haproxy")
 	s.served("lb1", "lb3")
-	first.until("this move has its reason", "buoy history --json", "its clients miss port 8000")
+	first.until("this move has its reason", "buoy history --json", "could not serve port 8000")
 
 	customer.end()
 	customer.done.Wait()

@@ -54,7 +54,7 @@ func TestBridge(t *testing.T) {
 	c := newCustomer(t, toDroplet(cloud))
 	writes := len(cloud.Writes(time.Time{}))
 	lb1.run("systemctl stop haproxy")
-	lb1.until("people can see it", "buoy status", "HAProxy on lb1 is down, and lb2 serves its clients through the bridge")
+	lb1.until("people can see it", "buoy status", "The bridge relays its clients to lb2")
 	lb1.run("systemctl start haproxy")
 	lb1.until("HAProxy serves again", "journalctl --no-pager --unit buoy-bridge", "bridge off")
 	if now := len(cloud.Writes(time.Time{})); now != writes {

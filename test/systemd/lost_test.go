@@ -73,7 +73,7 @@ func (m *machine) readsFirst(text string) view.Finding {
 	})
 	shown := m.try("buoy status")
 	m.t.Logf("%s# buoy status\n%s", m.name, shown)
-	if first, _, _ := strings.Cut(shown, "\n"); !strings.HasPrefix(first, "clients ") || !strings.Contains(first, " served by ") || strings.Contains(shown, " recover") {
+	if first, _, _ := strings.Cut(shown, "\n"); !strings.HasPrefix(first, "Clients ") || !strings.Contains(first, " served by ") || strings.Contains(shown, " recover") {
 		m.t.Errorf("%s: the first line does not say who serves, or the status offers to recover", m.name)
 	}
 	m.keepPage(text)
@@ -110,16 +110,16 @@ func (s *lossScene) loseAndRestore() {
 			lose, restore func(*machine)
 			said          string
 		}{
-			{(*machine).shutDown, (*machine).switchOn, "is switched off"},
-			{(*machine).cutPower, (*machine).switchOn, "does not answer"},
-			{(*machine).cutPrivateLink, (*machine).recover, "does not answer"},
+			{(*machine).shutDown, (*machine).switchOn, "buoy has been stopped on %s"},
+			{(*machine).cutPower, (*machine).switchOn, "%s does not answer"},
+			{(*machine).cutPrivateLink, (*machine).recover, "%s does not answer"},
 		} {
 			lost, others := s.pick(isHolder)
 			way.lose(lost)
 			s.served(others[0].name, others[len(others)-1].name)
 			c := newCustomer(s.t, s.deliver)
 			for _, m := range others {
-				m.readsFirst(lost.name + " " + way.said)
+				m.readsFirst(fmt.Sprintf(way.said, lost.name))
 			}
 			if lost.systemd.Running() {
 				s.readsOnCutOffMachine(lost, isHolder)
@@ -141,12 +141,12 @@ func (s *lossScene) loseAndRestore() {
 func (s *lossScene) readsOnCutOffMachine(m *machine, wasHolder bool) {
 	s.t.Helper()
 	if s.pair && !wasHolder { // It has the vote, and leads.
-		m.readsFirst("does not answer, but serves its clients")
+		m.readsFirst("does not answer. It still serves its clients")
 		return
 	}
-	text := "which still accepts its clients' connections"
+	text := "still accepts connections"
 	if wasHolder {
-		text = "has taken over 203.0.113.10; this machine does not reach"
+		text = "has taken over 203.0.113.10"
 	}
 	m.readsFirst(text)
 	m.run("systemctl stop buoy")
@@ -176,7 +176,7 @@ func (s *lossScene) typeAllOffered(lost *machine) (isRemoved bool) {
 				if f.Member == lost.name && strings.Contains(f.Remedy, " there") && lost.systemd.Running() && command == f.Command {
 					lost.types(command+" || true", isNotGone, yes)
 				}
-				isRemoved = isRemoved || command == "buoy remove "+lost.name
+				isRemoved = isRemoved || command == "sudo buoy remove "+lost.name
 			}
 		}
 	}
@@ -209,7 +209,7 @@ func (s *lossScene) destroyAndReplace(isHolder bool, number int) {
 	f := others[0].readsFirst(lost.name + " does not answer")
 	code := ""
 	for _, command := range f.Commands {
-		if s.pair || isHolder || !strings.HasPrefix(command, "buoy remove") { // Setup replaces a member that is still there, too.
+		if s.pair || isHolder || !strings.HasPrefix(command, "sudo buoy remove") { // Setup replaces a member that is still there, too.
 			code = codePattern.FindString(others[0].types(command, isGone))
 		}
 	}
@@ -247,9 +247,9 @@ func TestLossesReplacedInAPair(t *testing.T) {
 	holder, standby := s.machines[0], s.machines[1]
 	awaitAlert := holder.sendAlertsHere()
 	standby.cutPower()
-	const lostStandby = "lb2 does not answer, so no member could take over from lb1; start it"
+	const lostStandby = "lb2 does not answer. No member could take over from lb1"
 	holder.readsFirst(lostStandby)
-	awaitAlert("Now: clients are served by lb1. First: " + lostStandby + ".\n")
+	awaitAlert("Now: Clients are served by lb1.\n" + lostStandby + ".\n")
 	holder.run("systemctl stop haproxy")
 	holder.awaitStatus("HAProxy comes first", func(v view.Status) bool {
 		return v.Health == view.HealthDegraded && v.Problems[0].Command == "sudo systemctl start haproxy"
@@ -311,7 +311,7 @@ func TestLossesOfTheToken(t *testing.T) {
 	lb1.finds(view.HealthWarning, view.CannotWrite, nil)
 	shown := lb1.try("buoy status")
 	t.Log(shown)
-	if n := strings.Count(shown, "401"); n > 2 { // The first line repeats the first finding.
+	if n := strings.Count(shown, "401"); n > 1 {
 		t.Errorf("the status has the same error %d times", n)
 	}
 	s.served("lb2")

@@ -81,7 +81,7 @@ func TestLossesOfTheMajorityAndAssign(t *testing.T) {
 	survivor.types(offered[1])
 	s.served(survivor.name)
 	c := newCustomer(t, s.deliver)
-	survivor.readsFirst("has been moved, and stays on " + survivor.name)
+	survivor.readsFirst("has been moved to " + survivor.name)
 	survivor.run("buoy status || status=$?; test $status = 1")
 	for _, m := range lost {
 		m.switchOn()

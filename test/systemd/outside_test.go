@@ -30,8 +30,8 @@ func TestOutside(t *testing.T) {
 	const firewall = "ipproto tcp sport 80 blackhole"
 	first.ip("rule add " + firewall)
 	s.served("lb3")
-	first.until("the move has its reason", "buoy history --json", "no member gets an answer at port 80")
-	first.until("the log has the cause", "journalctl --unit buoy", "no member gets an answer at port 80")
+	first.until("the move has its reason", "buoy history --json", "no answer on port 80")
+	first.until("the log has the cause", "journalctl --unit buoy", "no answer on port 80")
 
 	first.ip("rule del " + firewall)
 	second.ip("address add " + anchorOnLoopback)

@@ -5,6 +5,7 @@
 // clients get, whatever buoy believes.
 //
 //	TestHistories, TestSimHistories what has once gone wrong, and the nearest cases that have not
+//	TestGallery                     what people read in the most common situations: testdata/gallery, which -update rewrites
 //	TestSimAllRules                 random faults and commands that are left to stand: are clients served?
 //	TestSimRecoveries               `buoy recover`, and the return of the lost members: does only one side write?
 //	TestSimFalseEvidence            evidence that follows the address while clients are served: does the address stay?

@@ -85,7 +85,7 @@ func (s *site) wantAdviceAccepted() {
 func (s *site) findRecommendedTransfer() (r fsm.Request, found bool) {
 	for _, f := range s.status().Problems {
 		for _, command := range f.Commands {
-			if arguments, isTransfer := strings.CutPrefix(command, "buoy transfer"); isTransfer {
+			if arguments, isTransfer := strings.CutPrefix(command, "sudo buoy transfer"); isTransfer {
 				target, flag, _ := strings.Cut(arguments, " --ip ")
 				ip, _ := netip.ParseAddr(flag) // It is zero without the flag.
 				return fsm.Request{Kind: fsm.RequestTransfer, Target: strings.TrimSpace(target), IP: ip}, true

@@ -19,7 +19,7 @@ var waits = []history{
 		for _, patience := range []string{"30s", "1m0s", "2m0s"} {
 			w := s.wantWait(fsm.ReasonFailedTrial, 30*time.Second)
 			status := s.status()
-			if !strings.Contains(w.Reason, patience) || status.Health != view.HealthDegraded || !strings.Contains(status.Problems[0].Text, "it stays until") {
+			if !strings.Contains(w.Reason, patience) || status.Health != view.HealthDegraded || !strings.Contains(status.Problems[0].Text, w.Until.Local().Format(time.TimeOnly)) {
 				s.fail("want a wait of %s: %s", patience, s.describe())
 			}
 			s.wantMoveAt(w)

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/buoy-lb/buoy/cluster/datadir"
+	clusterevents "github.com/buoy-lb/buoy/cluster/events"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/test/walk/daemon"
 	"github.com/buoy-lb/buoy/test/walk/host"
@@ -38,6 +39,7 @@ type machine struct {
 	faults
 	symptoms
 	haproxy         haproxyHistory
+	record          *clusterevents.FaultRecord
 	events          []fsm.Event
 	clientArrivedAt time.Time // when it has last seen a new client
 
@@ -87,6 +89,7 @@ func (s *site) newMachine(number, priority int) *machine {
 	if priority == 0 {
 		m.member.Role = fsm.RoleWitness
 	}
+	m.record = clusterevents.NewFaultRecord(nil)
 	m.replaceDisk()
 	return m
 }
@@ -159,7 +162,7 @@ func (m *machine) describeForDaemon() host.Machine {
 		Disk: m.disk, Transport: m.transport, Dial: p.dial, Linked: p.isLinked, Connect: p.connectPrivately,
 		Outside: m.outsideOptions(), Compare: m.compareWithHolder, Boottime: func() time.Duration { return time.Since(bootedAt) },
 		Notify: func(e fsm.Event) { m.locked(func() { m.events = append(m.events, e) }) },
-		Log:    hclog.NewNullLogger(),
+		Log:    hclog.NewNullLogger(), Faults: m.record,
 	}
 	if level := os.Getenv("BUOY_TEST_LOG"); level != "" {
 		config.Log = hclog.New(&hclog.LoggerOptions{Name: m.member.Name, Level: hclog.LevelFromString(level), Output: m.t.Output()})

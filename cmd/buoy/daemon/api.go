@@ -102,7 +102,7 @@ func (a nodeAPI) Status(ctx context.Context) view.Status {
 	}
 	if expiry, soon := a.identity.Expiring(); soon {
 		fact := fmt.Sprintf("the certificate of %s is valid until %s, and then no member can connect to it", s.Self, expiry.UTC().Format(time.RFC3339))
-		s.Warn(view.NewFinding(view.MemberCertificate, fact).Advise("renew tls.cert_file, and run %s there", remedy.Reload).About(s.Self))
+		s.Warn(view.NewFinding(view.MemberCertificate, fact).Advise("renew tls.cert_file, and reload buoy there: %s", remedy.Reload).About(s.Self))
 	}
 	return s
 }

@@ -52,7 +52,7 @@ func endFaults(faults []view.Fault, at time.Time) []view.Fault {
 	faults = slices.Clone(faults)
 	for i, f := range faults {
 		if f.Until == nil {
-			faults[i].Until = new(at.UTC())
+			faults[i].Until, faults[i].AtLeast = new(at.UTC()), true
 		}
 	}
 	return faults
@@ -61,11 +61,16 @@ func endFaults(faults []view.Fault, at time.Time) []view.Fault {
 // saveChanges stores the record after each change, until ctx ends. A fault that lasts is stored as it has lasted so far.
 func (s *faultStore) saveChanges(ctx context.Context) {
 	for ctx.Err() == nil {
+		var due <-chan time.Time
+		if slices.ContainsFunc(s.own.List(), func(f view.Fault) bool { return f.Until == nil }) {
+			due = time.After(view.FaultSaveInterval)
+		}
 		select {
+		case <-due: // A fault has become longer.
 		case <-s.own.Changed():
 			_ = clock.Sleep(ctx, faultSaveDelay) // A daemon that stops stores the record at once.
 		case <-ctx.Done():
-			if len(s.own.Changed()) == 0 && !slices.ContainsFunc(s.own.List(), func(f view.Fault) bool { return f.Until == nil }) {
+			if len(s.own.Changed()) == 0 && due == nil {
 				return
 			}
 		}
@@ -99,18 +104,14 @@ func (s *faultStore) collect(ctx context.Context, status view.Status) []view.Fau
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Since(s.fetchedAt) >= othersFaultsLifetime {
-		s.fetchOthers(ctx, listOtherMembers(status))
+		s.fetchOthers(ctx, status)
 	}
-	return view.MergeFaults(append(slices.Collect(maps.Values(s.others)), s.own.List())...)
-}
-
-// listOtherMembers returns the members of s without this node.
-func listOtherMembers(s view.Status) []view.Member {
-	return slices.DeleteFunc(slices.Clone(s.Members), func(m view.Member) bool { return m.ID == s.Self })
+	return view.MergeFaults(status.Time, append(slices.Collect(maps.Values(s.others)), s.own.List())...)
 }
 
 // fetchOthers replaces s.others. The caller has the lock.
-func (s *faultStore) fetchOthers(ctx context.Context, members []view.Member) {
+func (s *faultStore) fetchOthers(ctx context.Context, status view.Status) {
+	members := slices.DeleteFunc(slices.Clone(status.Members), func(m view.Member) bool { return m.ID == status.Self })
 	ctx, cancel := context.WithTimeout(ctx, othersFaultsTimeout)
 	defer cancel()
 	answers := make([][]view.Fault, len(members))

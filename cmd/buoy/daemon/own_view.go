@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"sync"
@@ -103,7 +102,7 @@ func (a nodeAPI) queryMembers(ctx context.Context, own *view.Status) {
 				own.Members[i] = self
 				views[i] = theirs
 			}
-			own.Members[i].Silence = describeNoAnswer(err, m.Address)
+			own.Members[i].Silence = describeNoAnswer(err)
 			own.Members[i].Refuses = isCertificateRejected(err)
 		})
 	}
@@ -117,14 +116,14 @@ func (a nodeAPI) queryMembers(ctx context.Context, own *view.Status) {
 	}
 }
 
-// describeNoAnswer returns why the member at address has not answered. It returns "" if the member has answered, or if
+// describeNoAnswer returns why a member has not answered. It returns "" if the member has answered, or if
 // its daemon is stopped.
-func describeNoAnswer(err error, address string) string {
+func describeNoAnswer(err error) string {
 	switch {
 	case err == nil || errors.Is(err, syscall.ECONNREFUSED):
 		return ""
 	case errors.Is(err, context.DeadlineExceeded) || network.TimedOut(err):
-		return fmt.Sprintf("no answer from %s: the machine is down, or a firewall drops the packets", address)
+		return view.SilenceOfTimeout
 	}
 	return oneline.Of(err.Error())
 }

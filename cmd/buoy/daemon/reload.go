@@ -90,7 +90,7 @@ func (p *parts) reloadAndReport() reloadResult {
 		p.log.Error("configuration not reloaded: the old one stays in use", "error", err)
 		fact, advice := remedy.SplitAdvice(err)
 		if advice.Text == "" {
-			advice = remedy.Advise("correct it, and run %s", remedy.Reload)
+			advice = remedy.Advise("correct it, and reload: %s", remedy.Reload)
 		}
 		first, _, _ := strings.Cut(fact, "\n") // The status has room for only one problem.
 		fact = fmt.Sprintf("the configuration on disk is not in use, its reload at %s failed: %s", time.Now().Format(time.TimeOnly), first)

@@ -59,7 +59,7 @@ func TestFailedReload(t *testing.T) {
 		fact, remedy string
 	}{
 		"its own remedy": {remedy.Add(errors.New("a; b: c"), "d; e"), "a; b: c", "d; e"},
-		"several lines":  {errors.New("a; b: c\nd"), "a; b: c", `correct it, and run "buoy reload"`},
+		"several lines":  {errors.New("a; b: c\nd"), "a; b: c", `correct it, and reload: "buoy reload"`},
 	} {
 		r := &reloader{load: func() (*config.Config, error) { return nil, test.err }}
 		(&parts{reloader: r, log: hclog.NewNullLogger()}).reloadAndReport()

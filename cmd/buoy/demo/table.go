@@ -8,9 +8,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
-	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/clock"
-	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // statusTimeout keeps a frozen daemon from freezing the table.
@@ -39,19 +37,9 @@ func buildStatusTable(ctx context.Context, c *sandbox.Cluster) []string {
 		rows := []string{"", fmt.Sprintf("  %s is on %s; %s leads in term %d",
 			sandbox.Address, cmp.Or(c.Holder(), "no member"), cmp.Or(status.Raft.Leader, "nobody"), status.Raft.Term)}
 		for _, m := range status.Members {
-			rows = append(rows, fmt.Sprintf("  %s  %-11s  priority %-3d  %s", m.ID, m.State, m.EffectivePriority, describeIneligibility(m)))
+			rows = append(rows, fmt.Sprintf("  %s  %-11s  priority %-3d  %s", m.ID, m.State, m.EffectivePriority, m.Reason))
 		}
 		return rows
 	}
 	return []string{"", "  no member answers"}
-}
-
-// describeIneligibility returns what keeps a member from holding the address, or "" if nothing does.
-func describeIneligibility(m view.Member) string {
-	for _, check := range m.Checks {
-		if !check.OK && check.Cause != "" {
-			return view.DescribeCheck(m.ID, fsm.Check{Name: check.Name, Cause: check.Cause, Output: check.Output}).Fact()
-		}
-	}
-	return m.Reason
 }

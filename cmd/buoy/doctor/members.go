@@ -233,13 +233,8 @@ func (d *doctor) examineCluster(s view.Status, err error, all []examinedMember) 
 		return []Finding{newSkipped(check, "the daemon does not run yet")}
 	case err != nil:
 		return []Finding{newProblemFromError(check, err, "journalctl -u buoy")}
-	case len(s.Members) == 0 && len(s.Problems) > 0 && len(s.Problems[0].Commands) == 1: // The daemon knows which cluster to join.
+	case len(s.Members) == 0 && len(s.Problems) > 0:
 		return []Finding{newWarning(check, s.Problems[0].Remedy, "the daemon runs, but is not in a cluster")}
-	case len(s.Members) == 0 && d.Config.BootstrapExpect > 0:
-		return []Finding{newWarning(check, "see what it waits for: buoy status", "the daemon runs, and waits to form a cluster")}
-	case len(s.Members) == 0:
-		return []Finding{newWarning(check, "buoy init on the first node; on the others buoy join ADDR, with the address of a member",
-			"the daemon runs, but is not in a cluster")}
 	}
 	var found []Finding
 	for i, p := range s.Problems {
@@ -247,11 +242,11 @@ func (d *doctor) examineCluster(s view.Status, err error, all []examinedMember) 
 			continue
 		}
 		f := d.convertFinding(check, p)
-		f.State, f.IsHidden = Problem, i > 0 && s.Problems[0].Code == view.NoNetwork
+		f.State, f.IsHidden = Problem, i > 0 && !slices.ContainsFunc(s.ShownProblems(), p.HasSameText)
 		f.Remedy = cmp.Or(p.Remedy, fallbackRemedy(p, s))
 		// If `buoy status` would exit with 1, the first finding, which is the worst, counts as a problem even if it is a warning.
 		if p.Health == view.HealthWarning && (i > 0 || s.CountUnsettled() == 0) {
-			f.State, f.IsHidden = Warning, !slices.ContainsFunc(s.ShownProblems(), p.HasSameText)
+			f.State = Warning
 		}
 		found = append(found, f)
 	}

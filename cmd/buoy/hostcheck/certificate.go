@@ -79,7 +79,7 @@ func CheckDefaultCertificate(ctx context.Context, c *config.Config) error {
 		if leaf, _ := fetchCertificate(ctx, at, ""); leaf != nil && time.Now().After(leaf.NotAfter) {
 			return remedy.Add(fmt.Errorf("clients that name no site get the certificate of %s, which expired on %s",
 				oneline.Of(leaf.DNSNames[0]), leaf.NotAfter.UTC().Format(time.DateOnly)),
-				`name a valid one first in the bind line or the ssl-f-use lines of haproxy.cfg, and run "sudo systemctl reload haproxy"`)
+				`name a valid one first in the bind line or the ssl-f-use lines of haproxy.cfg, and reload: %s`, reloadHAProxy)
 		}
 	}
 	return nil
@@ -208,7 +208,7 @@ func checkSiteCertificate(ctx context.Context, at tlsEndpoint, site, file string
 	switch {
 	case refused && site != "" && file == "":
 		return expiry, remedy.Add(fmt.Errorf("port %d refuses clients of %s: it has no certificate with this name", at.Port(), oneline.Of(site)),
-			`add one to haproxy.cfg, and run "sudo systemctl reload haproxy"`)
+			`add one to haproxy.cfg, and reload: %s`, reloadHAProxy)
 	case leaf == nil, !matches && file != "":
 		return expiry, nil
 	case site == "":
@@ -280,5 +280,7 @@ func checkExpiry(leaf *x509.Certificate, site string, port uint16, now time.Time
 	if !now.Before(leaf.NotAfter) {
 		err = detailedError{ErrExpired, fmt.Sprintf("the certificate of %s on port %d expired on %s", oneline.Of(site), port, date)}
 	}
-	return remedy.Add(err, "renew it, and reload the load balancer, such as with %s", remedy.Command("sudo systemctl reload haproxy"))
+	return remedy.Add(err, "renew it, and reload the load balancer: %s", reloadHAProxy)
 }
+
+const reloadHAProxy remedy.Command = "sudo systemctl reload haproxy"

@@ -26,7 +26,7 @@ import (
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-const renew = `renew it, and reload the load balancer, such as with "sudo systemctl reload haproxy"`
+const renew = `renew it, and reload the load balancer: "sudo systemctl reload haproxy"`
 
 func TestEndOfACertificate(t *testing.T) {
 	end := time.Date(2026, 12, 21, 9, 0, 0, 0, time.UTC)
@@ -188,7 +188,7 @@ func TestDefaultCertificate(t *testing.T) {
 	c := serve(t, dir, "user", "ssl crt DIR")
 	wantError(t, CheckCertificates(t.Context(), c, none), fmt.Sprintf("the certificate of old.example.com (for clients that name no site) on port %d expired on %s", httpsPort, end), renew)
 	wantError(t, CheckDefaultCertificate(t.Context(), c), "clients that name no site get the certificate of old.example.com, which expired on "+end,
-		`name a valid one first in the bind line or the ssl-f-use lines of haproxy.cfg, and run "sudo systemctl reload haproxy"`)
+		`name a valid one first in the bind line or the ssl-f-use lines of haproxy.cfg, and reload: "sudo systemctl reload haproxy"`)
 	c = serve(t, dir, "user", "ssl crt DIR/www.example.com crt DIR")
 	if err := errors.Join(CheckCertificates(t.Context(), c, none), CheckDefaultCertificate(t.Context(), c)); err != nil {
 		t.Errorf("after the remedy: %v", err)

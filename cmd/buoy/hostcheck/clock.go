@@ -58,7 +58,7 @@ func MeasureClockOffset(ctx context.Context, p config.Provider) (ahead time.Dura
 	ahead = time.Since(apiTime).Round(time.Second)
 	if ahead.Abs() > ClockSlack {
 		text := fmt.Sprintf("the clock is %v %s the API's", ahead.Abs().Round(ClockSlack), DescribeOffset(ahead))
-		err = remedy.Add(detailedError{ErrWrongClock, text}, "run %s", SetClock)
+		err = remedy.Add(detailedError{ErrWrongClock, text}, "synchronize it: %s", SetClock)
 	}
 	return ahead, err
 }
@@ -81,7 +81,7 @@ func checkDNS(ctx context.Context, apiURL string) error {
 	host := hop.Hostname()
 	if _, err := net.DefaultResolver.LookupHost(ctx, host); err != nil {
 		// The resolver's error is left out, because the numbers in its text change with every attempt.
-		return remedy.Add(fmt.Errorf("DNS does not resolve %s", host), "compare /etc/resolv.conf with %s", remedy.Commandf("getent hosts %s", host))
+		return remedy.Add(fmt.Errorf("DNS does not resolve %s", host), "check /etc/resolv.conf, and test it: %s", remedy.Commandf("getent hosts %s", host))
 	}
 	return nil
 }

@@ -15,15 +15,15 @@ const minFreeBytes = 64 << 20
 func CheckDiskSpace(dir string) (free uint64, err error) {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(dir, &disk); err != nil {
-		return 0, remedy.Add(fmt.Errorf("%s: %w", dir, err), "see %s", remedy.Command("sudo dmesg"))
+		return 0, remedy.Add(fmt.Errorf("%s: %w", dir, err), "read the kernel's log: %s", remedy.Command("sudo dmesg"))
 	}
 	free = disk.Bavail * uint64(disk.Bsize)
 	switch {
 	case free < minFreeBytes:
 		err = remedy.Add(fmt.Errorf("%s: only %d MiB are free, and buoy needs %d", dir, free>>20, minFreeBytes>>20),
-			"make room on that disk, but keep the files of the data directory, and check with %s", remedy.Commandf("df -h %s", dir))
+			"make room on that disk, but keep the files of the data directory. Then check: %s", remedy.Commandf("df -h %s", dir))
 	case disk.Files > 0 && disk.Ffree == 0: // Some file systems do not count inodes.
-		err = remedy.Add(fmt.Errorf("%s: no inode is free", dir), "delete files on that disk, but keep those of the data directory, and check with %s", remedy.Commandf("df -i %s", dir))
+		err = remedy.Add(fmt.Errorf("%s: no inode is free", dir), "delete files on that disk, but keep those of the data directory. Then check: %s", remedy.Commandf("df -i %s", dir))
 	}
 	return free, err
 }

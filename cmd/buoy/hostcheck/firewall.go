@@ -49,11 +49,11 @@ func (f Firewall) AdviseToOpen(members uint16, clients []uint16) remedy.Advice {
 	if f.Name == "" {
 		return remedy.Advice{}
 	}
-	advice := remedy.Advise("open it in %s with %s", f.Name, f.formatCommand(members))
+	advice := remedy.Advise("open it in %s: %s", f.Name, f.formatCommand(members))
 	if len(clients) == 0 {
 		return advice
 	}
-	return advice.Append(". The other balancers must also reach the clients' ports; if these are open to all, the rule is %s", f.formatCommand(clients...))
+	return advice.Append(". The other balancers must also reach the clients' ports. To open these to everybody: %s", f.formatCommand(clients...))
 }
 
 // formatCommand returns the command that opens these ports of TCP.

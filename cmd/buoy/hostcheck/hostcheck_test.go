@@ -28,7 +28,7 @@ func wantError(t *testing.T, err error, fact, todo string) {
 
 func TestSpace(t *testing.T) {
 	_, err := CheckDiskSpace("/proc") // has none
-	wantError(t, err, "/proc: only 0 MiB are free, and buoy needs 64", `make room on that disk, but keep the files of the data directory, and check with "df -h /proc"`)
+	wantError(t, err, "/proc: only 0 MiB are free, and buoy needs 64", `make room on that disk, but keep the files of the data directory. Then check: "df -h /proc"`)
 }
 
 func TestClock(t *testing.T) {
@@ -47,7 +47,7 @@ func TestClock(t *testing.T) {
 		t.Errorf("a clock that is right: %v", err)
 	}
 	off = -24 * time.Hour
-	wantError(t, clock.Run(t.Context(), c), "the clock is 24h0m0s ahead of the API's", `run "sudo timedatectl set-ntp true"`)
+	wantError(t, clock.Run(t.Context(), c), "the clock is 24h0m0s ahead of the API's", `synchronize it: "sudo timedatectl set-ntp true"`)
 	api.Close()
 	if err := clock.Run(t.Context(), c); err != nil {
 		t.Errorf("without an answer: %v", err)
@@ -59,7 +59,7 @@ func TestNames(t *testing.T) {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("no DNS in this test")
 	}}
-	wantError(t, checkDNS(t.Context(), "https://api.example.com/"), "DNS does not resolve api.example.com", `compare /etc/resolv.conf with "getent hosts api.example.com"`)
+	wantError(t, checkDNS(t.Context(), "https://api.example.com/"), "DNS does not resolve api.example.com", `check /etc/resolv.conf, and test it: "getent hosts api.example.com"`)
 	if err := checkDNS(t.Context(), "https://127.0.0.1/"); err != nil {
 		t.Errorf("an address: %v", err)
 	}

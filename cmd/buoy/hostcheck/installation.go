@@ -18,7 +18,7 @@ import (
 )
 
 // adviceRunSetup is the remedy of each finding that `buoy setup` repairs by changing a file.
-var adviceRunSetup = remedy.Advise("run %s there", remedy.Setup)
+var adviceRunSetup = remedy.Advise("repair that there: %s", remedy.Setup)
 
 // Installation is the current state of what `buoy setup` has arranged on a machine. People and tools may have changed it
 // since.
@@ -60,7 +60,7 @@ func MissingAddress(member string, ip, local netip.Addr) view.Finding {
 	if local != ip {
 		fact := fmt.Sprintf("the clients of %s arrive at the anchor address %s, which is on no interface of %s", ip, local, member)
 		return view.NewFinding(view.AddressMissing, fact).About(member).At(ip).
-			Advise("add it there with %s, and see that each boot does so", remedy.Commandf("sudo ip address add %s/16 dev eth0", local))
+			Advise("add it there: %s. Make sure that each boot does so too", remedy.Commandf("sudo ip address add %s/16 dev eth0", local))
 	}
 	// The unit stays active when something removes the address, so starting it would do nothing.
 	command := "sudo systemctl restart buoy-address@" + ip.String()
@@ -68,13 +68,13 @@ func MissingAddress(member string, ip, local netip.Addr) view.Finding {
 		command = fmt.Sprintf("sudo systemctl enable buoy-address@%s && %s", ip, command)
 	}
 	fact := fmt.Sprintf("%s is on no interface of %s, which needs it at all times", ip, member)
-	return view.NewFinding(view.AddressMissing, fact).Advise("add it there with %s", remedy.Command(command)).About(member).At(ip).WithRepair(view.RepairAddress)
+	return view.NewFinding(view.AddressMissing, fact).Advise("add it there: %s", remedy.Command(command)).About(member).At(ip).WithRepair(view.RepairAddress)
 }
 
 // StoppedBridge returns the finding that the bridge on member is enabled, and does not run.
 func StoppedBridge(member string) view.Finding {
 	return view.NewFinding(view.BridgeStopped, "the bridge on "+member+" is enabled, but does not run").About(member).WithRepair(view.RepairStartBridge).
-		Advise("start it there with %s; if it stops again, %s says why",
+		Advise("start it there: %s. If it stops again, read its log: %s",
 			remedy.Command("sudo systemctl start buoy-bridge"), remedy.Command("journalctl -u buoy-bridge"))
 }
 
@@ -132,7 +132,7 @@ func (in Installation) CompareWithCheck() []view.Finding {
 	if len(lost) == 0 {
 		return nil
 	}
-	fact := fmt.Sprintf("haproxy.cfg on %s lacks `%s`, which buoy needs to check HAProxy", name, strings.Join(lost, "` and `"))
+	fact := fmt.Sprintf("haproxy.cfg on %s lacks lines that buoy needs to check HAProxy: %s", name, strings.Join(lost, ", "))
 	return []view.Finding{in.newWarning(view.HAProxyLines, fact, adviceRunSetup).WithRepair(view.RepairHAProxyLines)}
 }
 
@@ -195,7 +195,7 @@ func (in Installation) CheckBridge(p haproxycfg.Plan) (found []view.Finding) {
 	}
 	if in.BridgeInUse && keepsAddress && len(p.Rules) > 0 {
 		fact := fmt.Sprintf("in haproxy.cfg on %s, %s", name, haproxycfg.MisjudgedClients)
-		found = append(found, in.newWarning(view.BridgeRules, fact, remedy.Advise("change them as %s there shows, and reload HAProxy", remedy.Doctor)))
+		found = append(found, in.newWarning(view.BridgeRules, fact, remedy.Advise("change them, and reload HAProxy. To see how, run there: %s", remedy.Doctor)))
 	}
 	return found
 }

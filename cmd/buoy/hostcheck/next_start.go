@@ -73,7 +73,7 @@ func DescribeDisabled(member string, units []string) []view.Finding {
 		return nil
 	}
 	fact := fmt.Sprintf("the next boot of %s would not start %s", member, strings.Join(units, " and "))
-	f := view.NewFinding(view.UnitDisabled, fact).Advise("run %s there", remedy.Commandf("sudo systemctl enable %s", strings.Join(units, " ")))
+	f := view.NewFinding(view.UnitDisabled, fact).Advise("enable that there: %s", remedy.Commandf("sudo systemctl enable %s", strings.Join(units, " ")))
 	return []view.Finding{f.About(member).WithRepair(view.RepairEnableUnits)}
 }
 
@@ -85,9 +85,9 @@ func DescribeFailingStart(member string, err error) view.Finding {
 	case repair != "":
 		advice = adviceRunSetup
 	case errors.Is(err, fs.ErrNotExist) && !isAboutPrivateFile(err): // The error about a secret says how to restore it.
-		advice = remedy.Advise("restore it: %s there says how", remedy.Setup)
+		advice = remedy.Advise("restore it. Setup there says how: %s", remedy.Setup)
 	case advice.Text == "":
-		advice = remedy.Advise("correct that, until %s there passes", remedy.Command("sudo buoy check"))
+		advice = remedy.Advise("correct that, and test it there: %s", remedy.Command("sudo buoy check"))
 	}
 	fact = fmt.Sprintf("buoy would not start again on %s: %s", member, fact)
 	return view.NewFinding(view.WouldNotStart, fact).WithAdvice(advice).About(member).WithRepair(FindFileRepair(err))

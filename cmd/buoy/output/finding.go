@@ -14,7 +14,7 @@ const findingLabel = "%s %-13s  "
 // Finding prints one finding of the doctor, and its remedy if there is one.
 func Finding(w io.Writer, state, check, found, remedy string) {
 	p := detectPalette(w)
-	p.printEntry(w, fmt.Sprintf(findingLabel, p.colourFinding(state, fmt.Sprintf("%-8s", state)), check), oneline.CleanLines(found))
+	p.printEntry(w, fmt.Sprintf(findingLabel, p.colourAs(state, fmt.Sprintf("%-8s", state)), check), oneline.CleanLines(found))
 	if remedy != "" {
 		p.printEntry(w, fmt.Sprintf(findingLabel, p.formatBold("remedy  "), ""), oneline.CleanLines(remedy))
 	}
@@ -36,22 +36,8 @@ func FindingCount(w io.Writer, count map[string]int) {
 			word += "s"
 		}
 		if n > 0 {
-			parts = append(parts, detectPalette(w).colourFinding(state, fmt.Sprintf("%d %s", n, word)))
+			parts = append(parts, detectPalette(w).colourAs(state, fmt.Sprintf("%d %s", n, word)))
 		}
 	}
 	fmt.Fprintf(w, "\n%s\n", strings.Join(parts, ", "))
-}
-
-// colourFinding returns text in the colour that belongs to the state of a finding.
-func (p palette) colourFinding(state, text string) string {
-	switch state {
-	case "ok":
-		return p.formatGreen(text)
-	case "warning":
-		return p.formatYellow(text)
-	case "problem":
-		return p.formatRed(text)
-	default:
-		return text
-	}
 }

@@ -27,22 +27,11 @@ func printHistory(w io.Writer, p palette, moves []view.Transition) {
 		t = t.withoutColumns("BRIDGE")
 	}
 	// The stages are left out together, because a part of them would not add up to TOTAL.
-	lines := t.formatLines(p.width, "ADDRESS", "DETECT ELECT BRIDGE CLAIM CONFIRM")
-	fmt.Fprintln(w, p.formatBold(lines[0]))
-	for _, line := range lines[1:] {
-		fmt.Fprintln(w, line)
-	}
-}
-
-// Event is a move or a fault, in one list of both. Exactly one of the two is set.
-type Event struct {
-	At    time.Time        `json:"at"`
-	Move  *view.Transition `json:"move,omitempty"`
-	Fault *view.Fault      `json:"fault,omitempty"`
+	p.printTable(w, t.formatLines(p.width, "ADDRESS", "DETECT ELECT BRIDGE CLAIM CONFIRM"))
 }
 
 // Events prints one line for each move and each fault.
-func Events(w io.Writer, events []Event) {
+func Events(w io.Writer, events []view.Event) {
 	p := detectPalette(w)
 	t := table{{"WHEN", "KIND", "LASTED", "WHAT"}}
 	for _, e := range events {
@@ -51,12 +40,8 @@ func Events(w io.Writer, events []Event) {
 			what := fmt.Sprintf("%s from %s to %s: %s", m.IP, cmp.Or(m.From, "nobody"), m.To, m.Explain())
 			t = append(t, []string{when, "move", view.FormatMillis(m.StagesMS.Total), what})
 		} else {
-			t = append(t, []string{when, "fault", e.Fault.FormatLength(), e.Fault.Fact})
+			t = append(t, []string{when, "fault", e.Fault.FormatLength(), e.Fault.Explain()})
 		}
 	}
-	lines := t.formatLines(p.width, "KIND")
-	fmt.Fprintln(w, p.formatBold(lines[0]))
-	for _, line := range lines[1:] {
-		fmt.Fprintln(w, line)
-	}
+	p.printTable(w, t.formatLines(p.width, "KIND"))
 }

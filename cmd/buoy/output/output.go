@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"golang.org/x/term"
 
@@ -79,7 +80,7 @@ func detectPalette(w io.Writer) palette {
 
 // applyStyle wraps s in the ANSI style with this code, if colours are on.
 func (p palette) applyStyle(code, s string) string {
-	if !p.colours || s == "" {
+	if !p.colours || s == "" || code == "" {
 		return s
 	}
 	return "\x1b[" + code + "m" + s + "\x1b[0m"
@@ -90,7 +91,22 @@ func (p palette) printEntry(w io.Writer, label, text string) {
 	fmt.Fprintf(w, "%s%s\n", label, wrapText(text, visibleWidth(label), p.width))
 }
 
-func (p palette) formatBold(s string) string   { return p.applyStyle("1", s) }
-func (p palette) formatGreen(s string) string  { return p.applyStyle("32", s) }
-func (p palette) formatYellow(s string) string { return p.applyStyle("33", s) }
-func (p palette) formatRed(s string) string    { return p.applyStyle("31", s) }
+func (p palette) formatBold(s string) string { return p.applyStyle("1", s) }
+
+// colours has the ANSI colour of each word that says how good or bad something is.
+var colours = map[string]string{
+	"ok": green, "MASTER": green,
+	"warning": yellow, "CLAIMING": yellow, "DRAINED": yellow,
+	"problem": red, "DEGRADED": red, "FAULT": red, "UNREACHABLE": red,
+}
+
+const red, green, yellow = "31", "32", "33"
+
+// colourAs returns text in the colour of word, if that has one.
+func (p palette) colourAs(word, text string) string { return p.applyStyle(colours[word], text) }
+
+// printTable prints the lines of a table, the first in bold.
+func (p palette) printTable(w io.Writer, lines []string) {
+	lines[0] = p.formatBold(lines[0])
+	fmt.Fprintln(w, strings.Join(lines, "\n"))
+}

@@ -33,7 +33,7 @@ func TestStagesAddUp(t *testing.T) {
 	printMove(&out, palette{}, move.At, move)
 	for _, want := range []string{
 		"TOTAL  DETECT  ELECT  BRIDGE  CLAIM  CONFIRM", "8.43s  6.8ms   0s     5s      20ms   3.4s",
-		"detect 6.8 ms, elect 0 ms, bridge 5 s, claim 20 ms, confirm 3.4 s, total 8.43 s",
+		"detect 6.8ms, elect 0s, bridge 5s, claim 20ms, confirm 3.4s, total 8.43s",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())

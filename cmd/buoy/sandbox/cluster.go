@@ -15,7 +15,6 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/cluster/peernet"
-	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // Address is the floating IP: a documentation address (RFC 5737), which exists only in the fake cloud.
@@ -210,28 +209,4 @@ func (c *Cluster) Holder() string {
 		}
 	}
 	return ""
-}
-
-// WaitHolder waits until the named node holds the address according to the cloud, and returns since when.
-func (c *Cluster) WaitHolder(ctx context.Context, name string) (time.Time, error) {
-	at, err := c.Cloud.WaitHolder(ctx, Address, c.Node(name).Droplet)
-	if err != nil {
-		return at, fmt.Errorf("the address is not on %s but on %q: %w", name, c.Holder(), err)
-	}
-	return at, nil
-}
-
-// WaitState waits until the named node reports that it is in the given state.
-func (c *Cluster) WaitState(ctx context.Context, name string, state view.MemberState) error {
-	n := c.Node(name)
-	return Poll(ctx, name+" to be "+string(state), func(ctx context.Context) error {
-		s, err := n.Status(ctx)
-		if err != nil {
-			return err
-		}
-		if m, _ := s.Member(name); m.State != state {
-			return fmt.Errorf("%s %s %s", name, m.State, m.Reason)
-		}
-		return nil
-	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/cluster"
 	"github.com/buoy-lb/buoy/cluster/datadir"
+	"github.com/buoy-lb/buoy/cluster/events"
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/fsm"
@@ -41,6 +42,7 @@ func Start(m host.Machine) (host.Daemon, error) {
 		Outside: convertOutside(m), Boottime: m.Boottime, Logger: m.Log,
 		Notify: func(e fsm.Event) { m.Notify(convert[host.Event](e)) },
 	}
+	cfg.Faults, _ = m.Faults.(*events.FaultRecord)
 	if m.Provider != nil {
 		cfg.Claimer = assigner.New(m.Provider, m.Log)
 	}

@@ -64,7 +64,9 @@ type Machine struct {
 
 	Boottime func() time.Duration
 	Notify   func(Event)
-	Log      hclog.Logger
+	// Faults is an *events.FaultRecord of this release, or nil. A daemon of the previous release ignores it.
+	Faults any
+	Log    hclog.Logger
 }
 
 // Disk is what outlives a daemon.

@@ -1,0 +1,137 @@
+package fsm
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The status, the history, the alerts and the log all use the sentences of this file. A sentence has no full stop. Where it has
+// [is|was], the first form describes the present, and the second is the reason for a past move.
+
+// reasonTemplates holds the sentence for each code.
+var reasonTemplates = map[Code]string{
+	// Why a member is eligible or not.
+	ReasonEligible:      "{member} is eligible",
+	ReasonWitness:       "{member} [is|was] a witness",
+	ReasonDrained:       "{member} [is|was] drained",
+	ReasonNotVoter:      "{member} [does|did] not vote yet",
+	ReasonUnreachable:   "{member} [does|did] not answer",
+	ReasonStopped:       "buoy [is|was] not running on {member}",
+	ReasonPortsClosed:   "{member} [refuses|refused] clients, and buoy [is|was] not running there",
+	ReasonLagging:       "{member} [has|had] not caught up with the cluster yet",
+	ReasonNoReport:      "{member} [has|had] not reported its health yet",
+	ReasonHealthUnknown: "the first checks of {member} [are|were] still running",
+	ReasonFault:         "the check {detail} [fails|failed] on {member}",
+	ReasonStopping:      "buoy [is|was] shutting down on {member}",
+	ReasonClaimFault:    "{member} [cannot|could not] take the address: {detail}",
+
+	// Why an address moves.
+	ReasonIneligible:    "{holder} could not keep the address",
+	ReasonNoHolder:      "no member [has|had] the address",
+	ReasonFollows:       "{member} has {ip}, and all addresses move together",
+	ReasonRequested:     "an operator asked for {member}",
+	ReasonOutranked:     "{member} has the higher priority ({rank})",
+	ReasonOwner:         "{member} is the address owner (priority {rank})",
+	ReasonFewer:         "{member} had fewer addresses",
+	ReasonDegraded:      "the check {detail} failed on {holder}, and lowered its priority to {over}",
+	ReasonServesBetter:  "{holder} could not serve {detail}",
+	ReasonCutOff:        "{holder} was unreachable from outside ({detail})",
+	ReasonAddressSilent: "{ip} was unreachable on {holder} ({detail})",
+	ReasonRefused:       "the cloud [has refused|refused] to move {ip} to {member}",
+
+	// Why an address stays at a holder that has a fault.
+	ReasonNoneEligible:    "no member can take the address",
+	ReasonWaiting:         "the other balancers have also failed recently",
+	ReasonRestarting:      "buoy may only be restarting on {holder}, and has {delay} to return",
+	ReasonAllStopping:     "buoy is shutting down on {holder}, and perhaps on all members",
+	ReasonBridged:         "the bridge serves the clients, so buoy waits {delay}",
+	ReasonReturning:       "systemd is restarting HAProxy on {holder}",
+	ReasonMayServe:        "nothing shows that a move would help the clients of {holder}",
+	ReasonSettling:        "the first checks of {member} are still running",
+	ReasonMayNotHelp:      "{member} may have the same problem",
+	ReasonPoorTarget:      "{member} might not serve the clients either, so buoy waits {delay}",
+	ReasonMayPass:         "the hang may be only a short pause, so buoy waits {delay}",
+	ReasonFailedTrial:     "the same problem came back after the last move, so buoy waits {delay}",
+	ReasonExcused:         "an operator moved the address here despite this fault",
+	ReasonPreviousRelease: "a member of the previous release would move the address back from {member}",
+
+	// Why an address does not move to a member that would otherwise get it.
+	ReasonHolding:         "{member} holds the address",
+	ReasonMoving:          "the address is moving to {member}",
+	ReasonPaused:          "an operator has paused all moves",
+	ReasonDelayed:         "{member} has a preempt_delay of {delay}",
+	ReasonNoPreempt:       "{member} is configured not to preempt",
+	ReasonDamped:          "{member} has failed {flaps} times in ten minutes",
+	ReasonNoServer:        "no server behind {member} has passed its health check yet",
+	ReasonLacks:           "{member} cannot serve {detail}",
+	ReasonOnTrial:         "it is too early to tell whether the last fault is over",
+	ReasonWasSilent:       "the address was unreachable when it was last on {member}",
+	ReasonMayNotBeReached: "{member} may be unreachable from outside",
+	ReasonPinned:          "an operator's transfer overrides the higher priority of {member}",
+
+	// Why an operator's request is refused.
+	ReasonAlreadyHolds:        "{member} already holds the address",
+	ReasonUnknownMember:       "there is no member {detail}",
+	ReasonNoOther:             "no other member is eligible",
+	ReasonFull:                "{member} has as many addresses as its machine can have",
+	ReasonPubliclyUnreachable: "{member} is unreachable from outside ({detail})",
+}
+
+// checkTemplates holds a sentence for each cause of a failed check of HAProxy whose output is not fit for people.
+var checkTemplates = map[string]string{
+	CauseGone:        "HAProxy [is|was] not running on {member}",
+	CauseHung:        "HAProxy on {member} [hangs|hung]",
+	CauseStopping:    "HAProxy [is|was] shutting down on {member}",
+	CauseDataPath:    "HAProxy [is|was] running on {member}, but its monitor URL [fails|failed]",
+	CauseNoBackends:  "there [is|was] no working server behind {member}",
+	CauseNoChecked:   "all servers that HAProxy checks [are|were] down on {member}",
+	CauseMonitorFail: "HAProxy's monitor URL [answers|answered] 503 on {member}, although servers [are|were] up",
+	CauseOnlyErrors:  "all recent requests to HAProxy on {member} failed, but one visitor may have sent them all",
+	CauseSocket:      "buoy [cannot|could not] use HAProxy's stats socket on {member}",
+	CauseMonitorURL:  "HAProxy's monitor-uri [is|was] missing on {member}",
+}
+
+var tenses = regexp.MustCompile(`\[(.*?)\|(.*?)\]`)
+
+// The replacements for tenses.
+const presentTense, pastTense = "$1", "$2"
+
+// String returns the reason as a sentence. For a failover, the sentence says what was wrong with the holder.
+func (r Reason) String() string {
+	code, member, tense := r.Code, r.Member, presentTense
+	if code == ReasonIneligible || code == ReasonDegraded {
+		code, member, tense = cmp.Or(r.Cause, code), r.Holder, pastTense
+	}
+	template := cmp.Or(checkTemplates[r.CheckCause], reasonTemplates[code], string(code))
+	return strings.NewReplacer(
+		"{member}", member,
+		"{holder}", cmp.Or(r.Holder, "the holder"),
+		"{rank}", strconv.Itoa(r.Rank),
+		"{over}", strconv.Itoa(r.Over),
+		"{flaps}", strconv.Itoa(r.Flaps),
+		"{ip}", r.IP.String(),
+		"{delay}", r.Delay.String(),
+		"{detail}", r.Detail,
+	).Replace(tenses.ReplaceAllString(template, tense))
+}
+
+// Describe returns the sentence that c fails on member.
+func (c Check) Describe(member string) string {
+	return Reason{Code: ReasonFault, Member: member, Detail: c.Name, CheckCause: c.Cause}.String()
+}
+
+// ListBackends returns the names as part of a sentence, such as "backend app" or "app, port 443". Only a name without a space
+// belongs to a backend.
+func ListBackends(names []string) string {
+	list := ListNames(names, len(names))
+	switch {
+	case slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, " ") }):
+		return list
+	case len(names) == 1:
+		return "backend " + list
+	}
+	return "backends " + list
+}

@@ -1,0 +1,54 @@
+package view
+
+import "slices"
+
+// clientsFinding returns why the clients of ip are not served, what happens to the address, and what to do. The result is false if
+// they are served, as far as is known.
+func (s Status) clientsFinding(ip Address, holder Member) (Finding, bool) {
+	var f Finding
+	switch v := ip.Verdict; {
+	case ip.awaitsFirstAnswer():
+		f = NewFinding(ClientsCutOff, "the address was unreachable before the failover, and has not answered a probe since").About(holder.ID)
+		f.IsUncertain, f.Topic = true, "" // Nothing speaks against the new holder.
+		return f.At(ip.IP), true
+	case ip.CutOff != "":
+		f = s.clientsCutOffFinding(ip, holder)
+	case holder.Bridge != nil: // The bridge serves the clients, and the member has a warning that says so.
+		return f, false
+	case v.Dead && holder.Reason == "":
+		f = s.findCauseOfFault(holder).withCode(NoServer)
+	case v.ClientsGetErrors() && !v.Dead:
+		f = clientErrorsFinding(v, holder.ID)
+	case holder.ClientsFail:
+		f = s.findCauseOfFault(holder).withCode(HolderDown)
+		// If HAProxy runs, then one of the operator's own checks has failed, and buoy does not know what that means for clients.
+		f.IsUncertain = holder.State != StateUnreachable && holder.Report.Service != nil && !v.Dead && holder.Report.WorstCheck().Cause == ""
+	default:
+		return f, false
+	}
+	return s.addOutlook(f.At(ip.IP), ip, holder), true
+}
+
+// addOutlook returns f, which says why the clients of ip fail, with a sentence on whether and when the address moves.
+func (s Status) addOutlook(f Finding, ip Address, holder Member) Finding {
+	isOtherReached := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible && m.ID != holder.ID && m.PublicFault == "" })
+	switch {
+	case ip.Moving != nil, s.Paused != nil, s.Raft.Leader == "": // The verdict, or another finding, says what happens.
+		return f
+	case ip.Wait != nil && ip.Wait.Until != nil:
+		return s.offerTransfer(f.addSentence("%s", s.describeWait(ip)), ip, ip.Wait.Member)
+	case s.Next == nil:
+		return f.addSentence("No other member can take the address")
+	case ip.CutOff != "" && !isOtherReached:
+		return f.addSentence("The other balancers are unreachable too")
+	case ip.CutOff != "" && !ip.Reach.MoveMayHelp:
+		return s.offerTransfer(f.addSentence("The fault seems to be upstream, so the address stays").WithAdvice(adviceOnBlockedAddress), ip, "")
+	case f.Code == NoServer && ip.Verdict.Alternative != "":
+		return s.explainAlternative(f, ip, holder)
+	case f.Code == NoServer:
+		return f.addSentence("So far, no other balancer is known to do better")
+	case ip.Wait != nil:
+		return s.offerTransfer(f.addSentence("%s", s.describeWait(ip)), ip, "")
+	}
+	return f
+}

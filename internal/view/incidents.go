@@ -1,0 +1,94 @@
+package view
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// MergeFaults returns the newest incidents in the records of several members, each incident once.
+func MergeFaults(now time.Time, records ...[]Fault) []Fault {
+	all := slices.Concat(records...)
+	slices.SortStableFunc(all, func(a, b Fault) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Member, b.Member)) })
+	incidents := []Fault{}
+	var longest []time.Duration // for each incident, the length of the record whose words it has
+	for _, f := range all {
+		if slices.ContainsFunc(all, func(cause Fault) bool { return f.isSideEffectOf(cause, now) }) {
+			continue
+		}
+		if f.Until != nil && f.Until.Before(f.At) { // The clock was set back.
+			f.Until, f.AtLeast = new(f.At), true
+		}
+		i := slices.IndexFunc(incidents, f.Continues)
+		if i < 0 {
+			i, incidents, longest = len(incidents), append(incidents, f), append(longest, 0)
+		}
+		incident := &incidents[i]
+		isBridged := incident.Code == Bridged || f.Code == Bridged
+		if length := f.End(now).Sub(f.At); length > longest[i] {
+			incident.Code, incident.Fact, longest[i] = f.Code, f.Fact, length
+		}
+		if isBridged {
+			incident.Code = Bridged
+		}
+		incident.extend(f, now)
+	}
+	return incidents[max(0, len(incidents)-MaxFaults):]
+}
+
+// extend adds the time of a record, and its outage, to the incident f.
+func (f *Fault) extend(record Fault, now time.Time) {
+	if f.Until != nil && (record.Until == nil || record.Until.After(*f.Until)) {
+		f.Until, f.AtLeast = record.Until, record.AtLeast
+	}
+	outage := Span{record.At, record.End(now)}
+	if n := len(f.Outages); n > 0 && f.Outages[n-1].Until.After(outage.At) { // Two members have seen the same outage.
+		outage.At = f.Outages[n-1].Until
+	}
+	if record.Health == HealthDegraded && outage.Until.After(outage.At) {
+		f.Outages = append(f.Outages, outage)
+	}
+	f.Health = HealthWarning
+	if 2*f.measureOutages() > f.End(now).Sub(f.At) {
+		f.Health = HealthDegraded
+	}
+}
+
+// isSideEffectOf reports whether f only follows from cause: it begins during that fault, and does not outlast it by much.
+func (f Fault) isSideEffectOf(cause Fault, now time.Time) bool {
+	begin, end := cause.At, cause.End(now)
+	if f.Topic == TopicCloud { // A call to the API may fail before the probes do.
+		begin = begin.Add(-recoveryTime)
+	}
+	switch {
+	case f.At.Before(begin), f.At.Sub(end) > SameFaultGap, f.End(now).Sub(end) > recoveryTime:
+		return false
+	case cause.Code == Unanswered && f.SeenBy == cause.Member && f.At.Before(end):
+		return true // The others had a leader, so the member that has recorded f was only isolated.
+	case f.Member != cause.Member || f.Health == HealthDegraded:
+		return false
+	case cause.Topic == TopicContact:
+		return f.Topic == TopicServers || f.Topic == TopicOutside || f.Topic == TopicCloud
+	}
+	return cause.Topic == TopicOutside && f.Topic == TopicCloud
+}
+
+// ListLeaderlessFaults returns what belongs into the history of a node without a leader, which has asked the other members and the
+// cloud for its status s. An isolated node knows nothing about the clients, or about the health of the others.
+func (s Status) ListLeaderlessFaults() (faults []Finding) {
+	missing := s.listMissingVoters()
+	if s.seemsIsolated() || slices.ContainsFunc(missing, func(m Member) bool { return m.Refuses }) {
+		return []Finding{NewFinding(NoLeader, s.Self+" has lost contact with its cluster").About(s.Self)}
+	}
+	for _, m := range missing {
+		f := NewFinding(NoLeader, m.ID+" does not answer, and "+s.Self+" has no leader").About(m.ID)
+		if s.OnOwnNetwork() || (s.Holds(m) && m.ClientsFail) {
+			f.Health = HealthDegraded
+		}
+		faults = append(faults, f)
+	}
+	if s.HoldsAlone || len(s.LostHolders) > 0 { // Otherwise another member may have taken the address.
+		faults = append(faults, s.leaderlessClientFindings()...)
+	}
+	return faults
+}

@@ -1,0 +1,64 @@
+package view_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+func TestIncidents(t *testing.T) {
+	began := time.Now().UTC()
+	record := func(seenBy, member string, code view.Code, from, until int) view.Fault {
+		f := view.NewFault(view.NewFinding(code, string(code)).About(member), seenBy, began.Add(time.Duration(from)*time.Second))
+		f.Until = new(began.Add(time.Duration(until) * time.Second))
+		return f
+	}
+	unfinished := func(f view.Fault) view.Fault {
+		f.AtLeast = true
+		return f
+	}
+	red := func(f view.Fault) view.Fault {
+		f.Health = view.HealthDegraded
+		return f
+	}
+	for name, tc := range map[string]struct {
+		records []view.Fault
+		want    string
+	}{
+		"two leaders in turn": {
+			[]view.Fault{record("lb1", "lb3", view.Unanswered, 0, 60), record("lb2", "lb3", view.Unanswered, 62, 120), record("lb2", "lb3", view.Unanswered, 200, 210)},
+			"lb3 warning 2m0s unanswered; lb3 warning 10s unanswered",
+		},
+		"the leader is killed": {[]view.Fault{unfinished(record("lb1", "lb3", view.Unanswered, 0, 12))}, "lb3 warning at least 12s unanswered"},
+		"its successor sees the end": {
+			[]view.Fault{unfinished(record("lb1", "lb3", view.Unanswered, 0, 12)), record("lb2", "lb3", view.Unanswered, 22, 25)}, "lb3 warning 25s unanswered",
+		},
+		"the clock is set back": {[]view.Fault{record("lb1", "lb3", view.Unanswered, 100, 10)}, "lb3 warning at least 0s unanswered"},
+		"a short outage begins a long fault": {
+			[]view.Fault{record("lb1", "lb1", view.ClientsCutOff, 0, 2), record("lb2", "lb1", view.ClientsCutOff, 1, 3), record("lb2", "lb1", view.PubliclyUnreachable, 3, 50)},
+			"lb1 warning 50s publicly_unreachable. Clients were affected for at least 3s",
+		},
+		"an isolated node has believed in an outage": {
+			[]view.Fault{record("lb1", "lb3", view.Unanswered, 0, 50), red(record("lb3", "lb1", view.NoLeader, 5, 51))}, "lb3 warning 50s unanswered",
+		},
+		"the site was down": {[]view.Fault{red(record("lb3", "lb1", view.NoLeader, 0, 50))}, "lb1 degraded 50s no_leader. Clients were probably not served"},
+		"a lost link takes the API with it": {
+			[]view.Fault{record("lb2", "lb1", view.CannotWrite, 0, 55), record("lb2", "lb1", view.PubliclyUnreachable, 10, 50)}, "lb1 warning 40s publicly_unreachable",
+		},
+		"the API fails for longer": {
+			[]view.Fault{record("lb2", "lb1", view.CannotWrite, 0, 120), record("lb2", "lb1", view.PubliclyUnreachable, 10, 50)},
+			"lb1 warning 2m0s cannot_write; lb1 warning 40s publicly_unreachable",
+		},
+	} {
+		var got []string
+		for _, f := range view.MergeFaults(began.Add(time.Hour), tc.records) {
+			got = append(got, fmt.Sprintf("%s %s %s %s", f.Member, f.Health, f.FormatLength(), f.Explain()))
+		}
+		if strings.Join(got, "; ") != tc.want {
+			t.Errorf("%s: %q, want %q", name, got, tc.want)
+		}
+	}
+}

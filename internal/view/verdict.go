@@ -1,0 +1,70 @@
+package view
+
+import (
+	"cmp"
+	"slices"
+	"unicode/utf8"
+)
+
+// maxVerdict lets the verdict fit on a line of 80 characters, even with the prefix and the full stop of `buoy status --check`.
+const maxVerdict = 80 - len("DEGRADED: .")
+
+const (
+	verdictNotServed = "Clients are not served"
+	verdictUncertain = "Clients may not be served"
+)
+
+// Verdict returns the first line of the status, which says whether clients are served. It leaves out where the address is if the
+// names are too long. It needs only what is sent as JSON.
+func (s Status) Verdict() string {
+	verdict, place := s.judgeClients()
+	if utf8.RuneCountInString(verdict+place) > maxVerdict {
+		return verdict
+	}
+	return verdict + place
+}
+
+// judgeClients returns the two parts of the verdict.
+func (s Status) judgeClients() (verdict, place string) {
+	if len(s.Problems) > 0 && (s.Health == HealthDegraded || s.Problems[0].IsUncertain) {
+		worst := s.Problems[0]
+		if i := slices.IndexFunc(s.Addresses, func(ip Address) bool { return ip.IP == worst.Address }); i >= 0 && worst.Code != Unheld {
+			place = ": " + s.DescribePlace(s.Addresses[i])
+		}
+		if worst.IsUncertain {
+			return verdictUncertain, place
+		}
+		return cmp.Or(worst.Code.Meaning().Verdict, verdictUncertain), place
+	}
+	verdict = "Clients are served"
+	var serving []string
+	for _, m := range s.Members {
+		switch {
+		case !s.Holds(m):
+			continue
+		case m.Bridge != nil:
+			m.ID = m.Bridge.Target
+		case m.ClientsFail: // During an election there is no finding yet.
+			return verdictUncertain, ""
+		case m.State == StateUnreachable:
+			verdict = "Clients seem to be served"
+		}
+		serving = append(serving, m.ID)
+	}
+	if len(serving) == 0 {
+		return verdictUncertain, ""
+	}
+	if s.Electing() { // If this node is cut off, another member has taken over by now.
+		return "Clients seem to be served", ", and a leader is being elected"
+	}
+	slices.Sort(serving)
+	return verdict, " by " + joinNames(slices.Compact(serving), "and")
+}
+
+// Summarize returns the verdict and, on the lines below it, the most harmful finding.
+func (s Status) Summarize() string {
+	if notices := s.Notices(); len(notices) > 0 {
+		return s.Verdict() + ".\n" + notices[0].String()
+	}
+	return s.Verdict() + "."
+}

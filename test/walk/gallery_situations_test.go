@@ -1,0 +1,123 @@
+package walk
+
+import (
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// situation is a page of the gallery. play ends at a moment at which nothing is about to change, and returns the machine on which the
+// operator types.
+type situation struct {
+	name, story string
+	shape       shape
+	play        func(s *site) *machine
+}
+
+// settle is long enough for a failover, and for all members to agree on what is wrong.
+const settle = 25 * time.Second
+
+// onHolder returns a situation in which something happens to lb1, and the operator looks at lb2.
+func onHolder(happen func(m *machine)) func(*site) *machine {
+	return func(s *site) *machine {
+		happen(s.lb(1))
+		s.run(settle)
+		return s.lb(2)
+	}
+}
+
+// onAll is onHolder for something that happens to the standbys first, and then to the holder.
+func onAll(happen func(m *machine)) func(*site) *machine {
+	return onHolder(func(holder *machine) {
+		for number := 3; number >= 1; number-- {
+			happen(holder.lb(number))
+			holder.run(3 * time.Second)
+		}
+	})
+}
+
+func stopHAProxy(m *machine) { m.set(haproxyDies) }
+
+var situations = []situation{
+	{"healthy", "Nothing is wrong.", threeRanked, onHolder(func(*machine) {})},
+	{"haproxy-stopped", "HAProxy is stopped on the holder.", threeRanked, onHolder(stopHAProxy)},
+	{"haproxy-hangs", "HAProxy hangs on the holder.", threeRanked, onHolder(func(m *machine) { m.set(haproxyHangs) })},
+	{"haproxy-stopped-everywhere", "HAProxy is stopped on all balancers.", threeRanked, onAll(stopHAProxy)},
+	{"bridge", "HAProxy is stopped on the holder, whose bridge serves.", shape{priorities: threeRanked.priorities, bridge: true, moveAfter: time.Minute}, onHolder(stopHAProxy)},
+	{"failback", "HAProxy is stopped on the holder, and started again.", threeRanked, onHolder(func(m *machine) {
+		stopHAProxy(m)
+		m.run(settle)
+		m.repair()
+	})},
+	{"failback-delayed", "HAProxy hangs on the holder, and recovers.", threeRanked, onHolder(func(m *machine) {
+		m.set(haproxyHangs)
+		m.run(10 * time.Second)
+		m.repair()
+	})},
+	{"damped", "HAProxy on the holder is stopped and started twice. Then lb3 loses its power.", threeRanked, onHolder(func(m *machine) {
+		for range 2 {
+			stopHAProxy(m)
+			m.run(settle)
+			m.repair()
+			m.run(settle)
+		}
+		m.lb(3).powerOff()
+	})},
+	{"damped-all", "HAProxy has been stopped and started on six holders in turn.", threeEqual, onHolder(func(m *machine) {
+		m.drill(6, haproxyDies, 10*time.Second)
+	})},
+	{"minor-check-and-crash", "A weighted check fails on the holder, and later HAProxy dies.", shape{priorities: []int{120, 105, 100}}, onHolder(func(m *machine) {
+		m.set(func(f *faults) { f.sideCheck = true })
+		m.run(3 * time.Second)
+		stopHAProxy(m)
+	})},
+	{"backend-down", "The holder loses the servers of one backend.", threeRanked, onHolder(func(m *machine) { m.setBackends(true, "api") })},
+	{"backend-down-everywhere", "All balancers lose the servers of one backend.", threeRanked, onAll(func(m *machine) { m.setBackends(true, "api") })},
+	{"backend-down-high-priority", "The holder loses one backend, and has a much higher priority.", shape{priorities: []int{200, 105, 100}}, onHolder(func(m *machine) {
+		m.setBackends(true, "api")
+	})},
+	{"servers-down-everywhere", "All balancers lose all servers.", threeRanked, onAll((*machine).losesAllServers)},
+	{"firewall", "The holder's firewall drops the clients.", threeRanked, onHolder(func(m *machine) { m.set(firewallShuts) })},
+	{"firewall-quiet-site", "The firewall of the holder of a quiet site has just been closed.", threeRanked, func(s *site) *machine {
+		s.change(func() { s.clientGap = 40 * time.Second })
+		s.run(5 * time.Minute)
+		s.lb(1).set(firewallShuts)
+		s.run(15 * time.Second)
+		return s.lb(2)
+	}},
+	{"public-route-lost", "The holder loses its default route.", threeRanked, onHolder(func(m *machine) { m.setPublic(noRoute) })},
+	{"address-blocked", "The cloud drops all packets for the floating IP.", threeRanked, func(s *site) *machine {
+		s.nullRoute(true)
+		s.wantWait(fsm.ReasonFailedTrial, time.Minute)
+		s.run(10 * time.Second)
+		return s.lb(2)
+	}},
+	{"isolated", "The holder loses its private network, and the operator types there.", threeRanked, func(s *site) *machine {
+		s.lb(1).set(func(f *faults) { f.isolated = true })
+		s.run(settle)
+		return s.lb(1)
+	}},
+	{"isolated-and-back", "The holder loses its private network and its servers for two minutes.", threeRanked, onHolder(func(m *machine) {
+		m.set(func(f *faults) { f.isolated = true })
+		m.losesAllServers()
+		m.run(2 * time.Minute)
+		m.repair()
+	})},
+	{"buoy-stopped", "buoy is stopped on the holder.", threeRanked, onHolder(func(m *machine) { m.stopDaemon(false) })},
+	{"machine-lost", "The holder loses its power.", threeRanked, onHolder((*machine).powerOff)},
+	{"two-machines-lost", "The holder and lb3 lose their power.", threeRanked, onHolder(func(m *machine) {
+		m.powerOff()
+		m.lb(3).powerOff()
+	})},
+	{"pair-holder-lost", "The holder of a pair loses its power.", rankedPair, onHolder((*machine).powerOff)},
+	{"drained", "An operator drains the holder.", threeRanked, onHolder(func(m *machine) { m.operate(fsm.RequestDrain, m) })},
+	{"transferred", "An operator moves the address to lb2.", threeRanked, onHolder(func(m *machine) { m.operate(fsm.RequestTransfer, m.lb(2)) })},
+	{"paused", "HAProxy is stopped on the holder during a pause.", threeRanked, onHolder(func(m *machine) {
+		m.must(m.command(fsm.Request{Kind: fsm.RequestPause, By: "lb2"}))
+		stopHAProxy(m)
+	})},
+	{"token-expired", "The holder's API token has expired.", threeRanked, onHolder(func(m *machine) {
+		m.set(func(f *faults) { f.badToken = true })
+		m.run(time.Minute)
+	})},
+}

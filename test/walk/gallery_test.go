@@ -1,0 +1,129 @@
+package walk
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"text/tabwriter"
+	"time"
+
+	"github.com/rogpeppe/go-internal/diff"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
+	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+var update = flag.Bool("update", false, "rewrite testdata/gallery")
+
+// TestGallery compares all that people read in each situation with a file, so that a change of wording shows up in review.
+func TestGallery(t *testing.T) {
+	for _, each := range situations {
+		t.Run(each.name, func(t *testing.T) {
+			t.Parallel()
+			var got string
+			inSite(t, each.shape, func(s *site) {
+				for _, m := range s.machines[:len(s.priorities)] {
+					d := m.daemon
+					go m.record.Inquire(s.t.Context(), func(context.Context) view.Status { return m.completeOwnView(d.Status()) })
+				}
+				got = "# " + each.story + "\n" + each.play(s).printAll()
+			})
+			path := "testdata/gallery/" + each.name + ".txt"
+			if *update {
+				if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if want, err := os.ReadFile(path); err != nil || got != string(want) {
+				t.Errorf("%s differs (%v). If that is intended, run the test with -update.\n%s", path, err, diff.Diff(path, want, "now", []byte(got)))
+			}
+		})
+	}
+}
+
+// printAll returns the output of the commands on m. It also compares the verdict with what the clients really get.
+func (m *machine) printAll() string {
+	own := m.daemon.Status()
+	status := m.completeOwnView(own)
+	if own.LeaderID != "" {
+		status = m.status().SeenFrom(own)
+	}
+	var sent view.Status // The command gets only the JSON.
+	encoded, err := json.Marshal(status)
+	m.must(errors.Join(err, json.Unmarshal(encoded, &sent)))
+	if saysServed := strings.Contains(sent.Verdict(), " served by "); saysServed != m.served() {
+		m.fail("the verdict is wrong: %s", sent.Verdict())
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "\n%v$ buoy status\n", m)
+	output.Status(&text, sent)
+	fmt.Fprintf(&text, "\n%v$ buoy status --check\n", m)
+	output.Check(&text, sent)
+	fmt.Fprintf(&text, "\n%v$ buoy history\n", m)
+	output.History(&text, own.MovesWithCauses())
+	fmt.Fprintf(&text, "\n%v$ buoy history --faults\n", m)
+	output.Events(&text, view.Timeline{Moves: own.MovesWithCauses(), Faults: m.collectFaults()}.Events(time.Time{}))
+	return maskTimes(text.String())
+}
+
+// completeOwnView adds to the status of a node without a leader what its daemon would learn from the cloud and the network.
+func (m *machine) completeOwnView(own view.Status) view.Status {
+	own = own.Clone()
+	m.locked(func() {
+		for i := range own.Members {
+			if !m.hears(m.lb(i + 1)) {
+				own.Members[i].Silence = view.SilenceOfTimeout
+			}
+		}
+		holder := m.holderOf(m.ips[0])
+		own.AddLostHolders([]view.LostHolder{{IP: m.ips[0], Member: holder.String(), Accepts: holder.isReachedByMembers(true)}})
+	})
+	recovery := []string{"sudo systemctl stop buoy", "sudo -u buoy buoy recover", "sudo systemctl start buoy"}
+	own.Recovery, own.AssignCommand = remedy.Advice{Text: strings.Join(recovery, "\n"), Commands: recovery}, "sudo buoy assign"
+	own.Diagnose()
+	return own
+}
+
+// collectFaults returns the incidents in the records of the members that m reaches.
+func (m *machine) collectFaults() []view.Fault {
+	var records [][]view.Fault
+	for _, other := range m.machines {
+		if other.daemon != nil && m.is(func() bool { return m.hears(other) }) {
+			records = append(records, other.record.List())
+		}
+	}
+	return view.MergeFaults(time.Now(), records...)
+}
+
+// masks replace what raft's random timers, and the time zone, decide.
+var masks = []struct {
+	pattern     *regexp.Regexp
+	replacement string
+}{
+	{regexp.MustCompile(`\d{4}-\d\d-\d\d`), "yyyy-mm-dd"},
+	{regexp.MustCompile(`\d\d:\d\d:\d\d`), "hh:mm:ss"},
+	{regexp.MustCompile(`\d\d:\d\d\b`), "hh:mm"},
+	{regexp.MustCompile(`\b(\d+m)?\d+(\.\d+)? ?[mµ]?s\b`), "#s"},
+	{regexp.MustCompile(`term \d+`), "term #"},
+	{regexp.MustCompile(`(\S)  +(#s|ongoing|at least|TOTAL|DETECT|ELECT|CLAIM|CONFIRM|REASON|LASTED|WHAT)`), "$1\t$2"},
+	{regexp.MustCompile(`(#s|ongoing|TOTAL|DETECT|ELECT|CLAIM|CONFIRM|LASTED)  +`), "$1\t"},
+}
+
+// maskTimes returns text without its times and durations, and aligns the columns of the history again.
+func maskTimes(text string) string {
+	for _, m := range masks {
+		text = m.pattern.ReplaceAllString(text, m.replacement)
+	}
+	var aligned strings.Builder
+	w := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
+	fmt.Fprint(w, text)
+	_ = w.Flush() // A Builder returns no errors.
+	return aligned.String()
+}
