@@ -44,9 +44,7 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 	endQueries()
 	search.Wait()
 	own.FailsNetworkTest = !hasNetwork && len(holders) == 0
-	if own.Others == nil {
-		own.AddLostHolders(a.addOwnHint(holders))
-	}
+	own.AddLostHolders(a.addOwnHint(holders))
 	a.addFirewall(own)
 	if !isStarting {
 		config, shell := os.Getenv("BUOY_CONFIG"), detectShellEnv()
