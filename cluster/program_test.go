@@ -109,7 +109,7 @@ func TestAddressIsClaimedAgainWithItsReason(t *testing.T) {
 				w.stays(2 * time.Minute)
 				s := w.leader().replica.State()
 				last := s.Transitions[len(s.Transitions)-1]
-				if last.Code != fsm.MoveOther || last.Reason != "nothing showed that lb1 still had the address" || len(s.Orders) > 0 {
+				if last.Code != fsm.MoveOther || last.Reason != "lb1 claimed the address again after an election" || len(s.Orders) > 0 {
 					t.Errorf("the last move is %+v, and the orders are %+v", last, s.Orders)
 				}
 			})

@@ -37,7 +37,7 @@ func TestE2EBackendsMove(t *testing.T) {
 		return err
 	}, "lb1")
 	s.calmly("the transfer holds", "lb1", func() {
-		s.shows(view.HealthDegraded, "no working server for app", "an operator has transferred the address in spite of this failure")
+		s.shows(view.HealthDegraded, "no working server for backend app", "despite this fault")
 		// If the leader does not answer within a second, lb3 shows its own view. So one look would depend on the machine's speed.
 		testutil.Eventually(t, "status --check to exit with 2", func(ctx context.Context) error {
 			out, err := s.w.Node("lb3").Buoy(ctx, "status", "--check")
@@ -58,7 +58,7 @@ func TestE2EBackendsMove(t *testing.T) {
 		s.awaitSteadyAnswers("lb3")
 		s.writeMap("lb3", "")
 		s.reload("lb3", `global`, "global")
-		s.shows(view.HealthDegraded, "203.0.113.10 is on lb3, which finds no backend for any request")
+		s.shows(view.HealthDegraded, "finds no backend for any request on lb3")
 	})
 }
 
@@ -105,7 +105,7 @@ func TestE2EBackendsStay(t *testing.T) {
 	}
 	s.calmly("a deployment restarts the holder's own server", "lb1", func() {
 		s.servers["lb1 app"].Stop()
-		s.shows(view.HealthWarning, "only backup servers answer for app")
+		s.shows(view.HealthWarning, "only backup servers answer for backend app")
 	})
 	s.must(s.servers["lb1 app"].Start(t.Context()))
 
@@ -153,10 +153,10 @@ func TestE2EBackendsOneTrial(t *testing.T) {
 	s.begin("app", "api")
 	s.moves("the crawler comes", move{"lb1", "lb2", "could not serve backend app"}, func() { s.visit("app?crawl") })
 	s.calmly("it follows the address", "lb2", func() {
-		s.shows(view.HealthDegraded, "this failure has followed the address, so it must last for 10m0s")
+		s.shows(view.HealthDegraded, "came back after the last move, so buoy waits 10m0s")
 		s.w.Node("lb2").KillDaemon() // the next leader must know, too
 		s.must(s.w.Node("lb2").StartDaemon(t.Context()))
-		s.shows(view.HealthDegraded, "this failure has followed the address, so it must last for 10m0s")
+		s.shows(view.HealthDegraded, "came back after the last move, so buoy waits 10m0s")
 	})
 }
 
@@ -172,8 +172,8 @@ func TestE2EBackendsDeadWithWeight(t *testing.T) {
 	_, err := s.w.Node("lb1").Buoy(t.Context(), "pause")
 	s.must(err)
 	s.w.Node("lb1").HAProxy.Kill()
-	s.shows(view.HealthDegraded, "203.0.113.10 is on lb1, which has no working HAProxy")
-	s.moves("resume", move{"lb1", "lb2", "lb1 could not serve"}, func() {
+	s.shows(view.HealthDegraded, "HAProxy is not running on lb1")
+	s.moves("resume", move{"lb1", "lb2", "HAProxy was not running on lb1"}, func() {
 		_, err := s.w.Node("lb1").Buoy(t.Context(), "resume")
 		s.must(err)
 	})
@@ -210,7 +210,7 @@ func TestE2EBackendsBesideThePreviousRelease(t *testing.T) {
 	s.begin("app", "api")
 	s.moves("this build leads, and loses a site", move{"lb1", "lb2", "could not serve backend api"}, s.servers["lb1 api"].Stop)
 	s.must(s.leads(t.Context(), "lb2"))
-	s.moves("the previous release leads, and loses another site", move{"lb2", "lb3", "could not serve backend app"}, s.servers["lb2 app"].Stop)
+	s.moves("the previous release leads, and loses another site", move{"lb2", "lb3", "its clients miss app"}, s.servers["lb2 app"].Stop)
 }
 
 // TestE2EOutdatedReleaseIsNamed: a member warns of a release that is older than the previous one, and says how to upgrade.

@@ -115,7 +115,7 @@ func TestE2EStatusPageCopy(t *testing.T) {
 		worse.Problems = append([]view.Finding{view.NewFinding(view.ManyElections, "something worse")}, s.Problems...)
 		worse.Health = view.HealthDegraded
 		shown.Store(&worse)
-		p.until("document.querySelector('.fact').textContent === 'something worse'")
+		p.until("document.querySelector('.fact').textContent === 'Something worse.'")
 		p.until("document.querySelector('samp').checkVisibility()")
 		p.until(fmt.Sprintf("getSelection().toString().trim() === %q", viewtest.RawError))
 		p.until(feedback)

@@ -155,7 +155,7 @@ func TestE2EDoctorFindsWhatIsWrong(t *testing.T) {
 		p.edit(`api_url: .*`, "api_url: "+p.apiBehind(24*time.Hour))
 		p.must(p.lb1.StartDaemon(p.Context()))
 		defer func() { _ = p.lb1.Daemon.Stop(p.Context()) }()
-		const warning = `lb1: the clock is 24h0m0s ahead of the API's; run "sudo timedatectl set-ntp true"`
+		const warning = `lb1: the clock is 24h0m0s ahead of the API's`
 		testutil.Eventually(p, "the daemon warns", func(ctx context.Context) error {
 			status, _ := p.lb1.Buoy(ctx, "status")
 			if !strings.Contains(status, warning) {

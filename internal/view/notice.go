@@ -115,7 +115,7 @@ func (s Status) splitIntoLines(advice remedy.Advice) (lines []Line) {
 
 // newSentence returns text with a capital letter and a full stop.
 func (s Status) newSentence(text string) Line {
-	if !strings.HasSuffix(text, ":") && !strings.HasSuffix(text, ".") {
+	if strings.TrimRight(text, ".:?") == text {
 		text += "."
 	}
 	return Line{Text: s.capitalize(text)}

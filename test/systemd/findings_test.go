@@ -138,8 +138,8 @@ func TestFindingsOfTheNetwork(t *testing.T) {
 	// Connections that are open pass the firewall, so the daemon is restarted.
 	const enableFirewall = "ufw allow 80/tcp; ufw --force enable; systemctl restart buoy"
 	lb2.run(enableFirewall)
-	lb2.until("it names its own port", "buoy status --check | tr -s '\n ' ' '", "the others cannot reach this machine on port 7400")
-	lb2.until("so does the doctor", "buoy doctor | tr -s '\n ' ' '", "the others cannot reach this machine on port 7400")
+	lb2.until("it names its own port", "buoy status --check | tr -s '\n ' ' '", "The others cannot reach this machine on port 7400")
+	lb2.until("so does the doctor", "buoy doctor | tr -s '\n ' ' '", "The others cannot reach this machine on port 7400")
 	lb2.follows(lb2.awaitStatus("a finding", func(v view.Status) bool { return len(v.Problems) > 0 }).Problems[0])
 	s.isGreen()
 

@@ -55,7 +55,7 @@ func TestHistoryOldSilenceThenNoServers(t *testing.T) {
 	h := beginHistory(t, 100, 100, 100)
 	h.lb3.run("buoy drain")
 	h.beginNullRoute()
-	h.lb1.until("the null route moves the address", "buoy history --json", "does not answer at the holder")
+	h.lb1.until("the null route moves the address", "buoy history --json", "was unreachable on")
 	h.endNullRoute()
 	h.served("lb2")
 	h.lb2.suffer(lostServers)

@@ -30,7 +30,7 @@ func TestHistoryThreeFirewallDrills(t *testing.T) {
 func TestHistoryFaultAfterANullRoute(t *testing.T) {
 	h := beginHistory(t, 100, 100, 100)
 	h.beginNullRoute()
-	h.lb1.until("the null route has followed the address twice", "sleep 1; buoy status --json", "must last for 1m0s")
+	h.lb1.until("the null route has followed the address twice", "sleep 1; buoy status --json", "buoy waits 1m0s")
 	h.staysFor(40 * time.Second)
 	h.endNullRoute()
 	h.staysFor(70 * time.Second)

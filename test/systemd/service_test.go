@@ -130,7 +130,7 @@ func (m *machine) losesItsStatsSocket(cloud *dotest.Server) {
 	writes := len(cloud.Writes(time.Time{}))
 	m.run(`sed -i '/^ *monitor:/d' /etc/buoy/buoy.yaml; echo 'ports: [80]' >>/etc/buoy/buoy.yaml; systemctl reload buoy
 		rm /run/haproxy/admin.sock`)
-	const status, warning = "buoy status", "serves, but buoy cannot use its stats socket"
+	const status, warning = "buoy status", "cannot use HAProxy's stats socket"
 	m.until("a warning", status, warning)
 	m.run("systemctl reload haproxy; systemctl restart buoy")
 	m.until("the same warning", status, warning)

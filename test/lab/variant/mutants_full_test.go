@@ -27,7 +27,7 @@ func TestSimJudgeCatchesSlowRescues(t *testing.T) {
 	t.Setenv("BUOY_SEED", "1")
 	t.Setenv("BUOY_SIM", "6")
 	out := wantCaught(t, SlowRescueMutant(), "./test/walk", "TestSimAllRules")
-	if !regexp.MustCompile(`unserved after .*no long wait is allowed.*must last for 3m0s`).Match(out) {
+	if !regexp.MustCompile(`unserved after .*no long wait is allowed.*buoy waits 3m0s`).Match(out) {
 		t.Errorf("the judge has not objected to the wait:\n%s", out)
 	}
 }
