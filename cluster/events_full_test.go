@@ -41,12 +41,12 @@ func TestEventsOfProblems(t *testing.T) {
 			w.cloud.fail(name, errors.New("503"))
 		}
 		time.Sleep(time.Minute)
-		w.wantEvents("lb1", "unconfirmed began 203.0.113.10 503")
+		w.wantEvents("lb1", "unconfirmed began 203.0.113.10 buoy cannot confirm where 203.0.113.10 points: 503")
 		for name := range w.nodes {
 			w.cloud.fail(name, nil)
 		}
 		time.Sleep(time.Minute)
-		w.wantEvents("lb1", "unconfirmed over 203.0.113.10 503")
+		w.wantEvents("lb1", "unconfirmed over 203.0.113.10 buoy cannot confirm where 203.0.113.10 points: 503")
 
 		w.nodes["lb3"].kill()
 		time.Sleep(10 * time.Second)

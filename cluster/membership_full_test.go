@@ -24,7 +24,7 @@ func TestLastBalancerStays(t *testing.T) {
 		w.form("lb1", "wit1", "wit2")
 		w.settles("lb1", 10*time.Second)
 		w.removeAbsent()
-		if err := lb1.Members.Leave(t.Context(), ignoreProgress); err == nil || !strings.Contains(err.Error(), "no member is eligible") {
+		if err := lb1.Members.Leave(t.Context(), ignoreProgress); err == nil || !strings.Contains(err.Error(), "no member can take the address") {
 			t.Errorf("lb1 leaves: %v; want a refusal that says why the address stays", err)
 		}
 		w.settles("lb1", time.Minute)
