@@ -34,8 +34,8 @@ func (s Status) listMissingVoters() []Member {
 	return slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return !m.Voter || m.State != StateUnreachable })
 }
 
-// SilenceOfTimeout is the Silence of a member to which a connection has timed out.
-const SilenceOfTimeout = "the machine is down, or a firewall drops the packets"
+// SilenceOfMachine is the Silence of a member whose machine cannot be reached at all.
+const SilenceOfMachine = "the machine is down, or the network or a firewall drops the packets"
 
 // silenceFindings returns why each missing voter does not answer, unless only its daemon has stopped.
 func (s Status) silenceFindings() (found []Finding) {

@@ -115,6 +115,9 @@ func (s *lossScene) watchStatus(round int, isDone func() bool) {
 			if first, _, _ := strings.Cut(text, "\n"); len(first) > 80 || !strings.HasPrefix(first, "Clients ") {
 				s.t.Errorf("%s: the first line is no verdict: %s", m.name, first)
 			}
+			if strings.Contains(text, "dial tcp") {
+				s.t.Errorf("%s shows a raw error:\n%s", m.name, text)
+			}
 			if !shown[text] {
 				s.t.Logf("after %.1f s on %s:\n%s", time.Since(began).Seconds(), m.name, text)
 			}

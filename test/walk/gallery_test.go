@@ -79,7 +79,7 @@ func (m *machine) completeOwnView(own view.Status) view.Status {
 	m.locked(func() {
 		for i := range own.Members {
 			if !m.hears(m.lb(i + 1)) {
-				own.Members[i].Silence = view.SilenceOfTimeout
+				own.Members[i].Silence = view.SilenceOfMachine
 			}
 		}
 		holder := m.holderOf(m.ips[0])

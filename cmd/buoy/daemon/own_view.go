@@ -120,8 +120,8 @@ func describeNoAnswer(err error) string {
 	switch {
 	case err == nil || errors.Is(err, syscall.ECONNREFUSED):
 		return ""
-	case errors.Is(err, context.DeadlineExceeded) || network.TimedOut(err):
-		return view.SilenceOfTimeout
+	case errors.Is(err, context.DeadlineExceeded), network.TimedOut(err), errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+		return view.SilenceOfMachine
 	}
 	return oneline.Of(err.Error())
 }
