@@ -155,7 +155,7 @@ func (s Status) isolatedNodeFinding() Finding {
 	isLeadersView := o.Raft.State == "Leader" // Only the leader knows who answers.
 	switch {
 	case isLeadersView && selfThere.State == StateUnreachable:
-		fact += fmt.Sprintf(". %s gets no answer from %s", o.Raft.Leader, selfThere.Address)
+		fact += fmt.Sprintf(". The others cannot reach this machine on port %s (%s)", s.ownPort(), selfThere.Address)
 		advice = s.adviseOnOwnPort()
 	case isLeadersView && selfThere.Address != "" && selfThere.Address != s.Node.Address:
 		fact += fmt.Sprintf(". %s also runs at %s, with a copy of this data directory", s.Self, selfThere.Address)
