@@ -32,8 +32,6 @@ func (s *Status) AddVerdicts(verdicts []placement.Verdict) {
 // FirstNames returns the first fsm.MaxNames names, which is as many backends as the status shows.
 func FirstNames(names []string) []string { return names[:min(len(names), fsm.MaxNames)] }
 
-func formatNames(names []string) string { return fsm.ListNames(names, len(names)) }
-
 // clientErrorsFinding returns why the clients of a holder whose HAProxy runs get errors.
 func clientErrorsFinding(v placement.Verdict, holder string) Finding {
 	var ports, down, failing []string
@@ -56,7 +54,7 @@ func clientErrorsFinding(v placement.Verdict, holder string) Finding {
 		fact = "HAProxy finds no backend for any request on " + holder
 		advice = remedy.Advise("correct the use_backend rules and their maps in haproxy.cfg there")
 	case len(ports) > 0:
-		fact = fmt.Sprintf("HAProxy does not listen at %s on %s", formatNames(ports), holder)
+		fact = fmt.Sprintf("HAProxy does not listen at %s on %s", fsm.ListBackends(ports), holder)
 		advice = remedy.Advise("correct the bind lines in haproxy.cfg there, or ports in buoy.yaml")
 	case len(down) > 0:
 		fact, advice = fmt.Sprintf("HAProxy on %s has no working server for %s", holder, fsm.ListBackends(down)), adviceStartServers
@@ -122,7 +120,7 @@ func (s Status) backendFindings() (found []Finding) {
 		}
 		_, portsChanged := s.findFinding(ip.Holder, PortsChanged)
 		if len(v.NeverOpen) > 0 && !portsChanged {
-			add(ip.Holder, fmt.Sprintf("nothing listens at %s on %s", formatNames(v.NeverOpen), ip.Holder),
+			add(ip.Holder, fmt.Sprintf("nothing listens at %s on %s", fsm.ListBackends(v.NeverOpen), ip.Holder),
 				"add a bind line to haproxy.cfg, or correct ports in buoy.yaml")
 		}
 		for _, m := range s.Members {

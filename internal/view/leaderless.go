@@ -154,7 +154,7 @@ func (s Status) isolatedNodeFinding() Finding {
 	advice := adviceSeeLog
 	isLeadersView := o.Raft.State == "Leader" // Only the leader knows who answers.
 	switch {
-	case isLeadersView && selfThere.State == StateUnreachable:
+	case isLeadersView && selfThere.State == StateUnreachable, leader.Silence != "" && s.FirewallIsNew && s.OpenPort.Text != "":
 		fact += fmt.Sprintf(". The others cannot reach this machine on port %s (%s)", s.ownPort(), selfThere.Address)
 		advice = s.adviseOnOwnPort()
 	case isLeadersView && selfThere.Address != "" && selfThere.Address != s.Node.Address:

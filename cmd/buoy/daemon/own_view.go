@@ -44,6 +44,9 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 	endQueries()
 	search.Wait()
 	own.FailsNetworkTest = !hasNetwork && len(holders) == 0
+	if own.Others != nil && len(own.Others.Addresses) > 0 { // They have a newer log. A witness may list no address.
+		own.Addresses = slices.Clone(own.Others.Addresses)
+	}
 	own.AddLostHolders(a.addOwnHint(holders))
 	a.addFirewall(own)
 	if !isStarting {
