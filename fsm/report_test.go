@@ -59,3 +59,18 @@ func TestReportRoundTrip(t *testing.T) {
 		}
 	}
 }
+
+func TestWorstCheck(t *testing.T) {
+	checks := []Check{ // Each is worse than those before it.
+		{Name: "warns", Known: true, OK: true, Warn: true},
+		{Name: "has lost its positive weight", Known: true},
+		{Name: "has a negative weight", Known: true, Weight: -30},
+		{Name: "has no servers", Known: true, Weight: -20, Cause: CauseNoBackends},
+		{Name: "causes FAULT", Known: true, Fault: true},
+	}
+	for i, want := range checks {
+		if got := (Report{Checks: checks[:i+1]}).WorstCheck(); got.Name != want.Name {
+			t.Errorf("%q, want %q", got.Name, want.Name)
+		}
+	}
+}
