@@ -48,7 +48,7 @@ resource "digitalocean_droplet" "lb" {
   name     = each.key
   region   = var.region
   vpc_uuid = digitalocean_vpc.web.id
-  image    = "debian-12-x64"
+  image    = "debian-13-x64"
   size     = "s-1vcpu-1gb"
   ssh_keys = var.ssh_keys
   tags     = [digitalocean_tag.balancer.id]
