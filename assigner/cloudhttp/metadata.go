@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	metadataTimeout = time.Second
-	maxMetadata     = 64 << 10 // bytes
+	metadataTimeout = 3 * time.Second
+	// maxMetadata is in bytes. DigitalOcean's answer includes the user data, which alone may have 64 KiB.
+	maxMetadata = 1 << 20
 	// metadataIdleTimeout keeps the connection open between the hints, which are a second apart.
 	metadataIdleTimeout = 10 * time.Second
 )
@@ -54,7 +55,7 @@ func (m *Metadata) Get(ctx context.Context, path string) (u string, content []by
 	return answer.URL, answer.Body, nil
 }
 
-// Send makes one request for path, with these headers. It takes at most a second.
+// Send makes one request for path, with these headers. It takes at most three seconds.
 func (m *Metadata) Send(ctx context.Context, method, path string, header http.Header) (MetadataAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()

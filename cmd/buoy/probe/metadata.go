@@ -15,7 +15,7 @@ import (
 
 const (
 	metadataInterval = 100 * time.Millisecond
-	metadataTimeout  = time.Second
+	metadataTimeout  = 3 * time.Second
 )
 
 // metadataClient reads DigitalOcean's metadata service on this machine.

@@ -4,22 +4,18 @@ import (
 	"context"
 	"net/http/httptrace"
 	"sync/atomic"
-	"time"
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 )
 
-// findTimeout is how long FindCloud waits, since without a metadata service there may be no answer at all.
-const findTimeout = time.Second
-
 // FindCloud queries the metadata services of all clouds at once, and returns the cloud that describes this machine, with
-// the description. If no known cloud answers within a second, both are zero values. inCloud reports whether any HTTP
+// the description. If no known cloud answers in time, both are zero values. inCloud reports whether any HTTP
 // answer came, which also happens in clouds that buoy does not know. If metadataURL is not "", it replaces the clouds'
 // own URLs.
 func FindCloud(ctx context.Context, metadataURL string) (cloud clouds.Cloud, place assigner.Place, inCloud bool) {
-	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	ctx, cancel := context.WithCancel(ctx) // Each request has its own timeout.
 	defer cancel()
 	var answered atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotFirstResponseByte: func() { answered.Store(true) }})
