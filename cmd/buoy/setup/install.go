@@ -56,6 +56,11 @@ func (s *Setup) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if m.haproxy != nil {
+		if note := m.haproxy.DescribeUncheckedServers(); note != "" {
+			s.printText("Note: %s.", note)
+		}
+	}
 	switch {
 	case m.isMember() && s.Pair:
 		return errors.Join(s.forgetJoin(), s.pairMember(ctx, m))

@@ -202,3 +202,11 @@ func TestJoinOffersTheBridge(t *testing.T) {
 		}
 	}
 }
+
+func TestUncheckedServerIsOnlyNoted(t *testing.T) {
+	const note = "Note: server app/a has no `check`"
+	f := newFakeMachine(t)
+	f.startHAProxy(siteConfig + monitorLine + "backend app\n  server a 127.0.0.1:1\n")
+	f.succeeds(Options{Yes: true, IPs: shared}, "", note, "cluster web is formed")
+	f.succeeds(Options{}, "", note, "nothing is missing")
+}
