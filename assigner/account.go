@@ -2,6 +2,7 @@ package assigner
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 )
 
@@ -35,9 +36,13 @@ func (a Address) Contains(ip netip.Addr) bool {
 	return a.IP == ip || (ip.Is6() && netip.PrefixFrom(ip, 64).Masked().Addr() == a.IP)
 }
 
+// ErrIPv6NotListed means that a Lister has returned only the IPv4 addresses, because its request for the others has failed.
+var ErrIPv6NotListed = errors.New("cannot list the account's IPv6 addresses")
+
 // Lister is a provider whose cloud lists the floating IPs of an account.
 type Lister interface {
 	// Addresses returns all floating IPs of the token's account, sorted. It makes no change. It returns an error if the
-	// token cannot see who holds an address, because every address would then look free.
+	// token cannot see who holds an address, because every address would then look free. If only the IPv6 addresses
+	// cannot be listed, it returns the others together with ErrIPv6NotListed.
 	Addresses(ctx context.Context) ([]Address, error)
 }

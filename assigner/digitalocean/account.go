@@ -2,6 +2,7 @@ package digitalocean
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -43,14 +44,12 @@ func (p *Provider) Addresses(ctx context.Context) ([]assigner.Address, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []*reservation
-	for _, f := range []familyAPI{reservedIP{p.api}, reservedIPv6{p.api}} {
-		some, err := listAllAddresses(ctx, f)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, some...)
+	all, err := listAllAddresses(ctx, reservedIP{p.api})
+	if err != nil {
+		return nil, err
 	}
+	ipv6, ipv6Err := listAllAddresses(ctx, reservedIPv6{p.api})
+	all = append(all, ipv6...)
 	region, err := p.readRegion(ctx, self)
 	if err != nil {
 		return nil, err
@@ -67,6 +66,9 @@ func (p *Provider) Addresses(ctx context.Context) ([]assigner.Address, error) {
 		out = append(out, a)
 	}
 	slices.SortFunc(out, func(a, b assigner.Address) int { return a.IP.Compare(b.IP) })
+	if ipv6Err != nil {
+		return out, fmt.Errorf("%w: %w", assigner.ErrIPv6NotListed, ipv6Err)
+	}
 	return out, nil
 }
 

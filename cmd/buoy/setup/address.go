@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -15,12 +16,15 @@ import (
 
 // chooseAddresses returns the floating IPs that buoy is to manage.
 func (s *Setup) chooseAddresses(ctx context.Context, m *machineFacts, a *account) ([]assigner.Address, error) {
+	if err := a.checkListed(s.IPs); err != nil {
+		return nil, err
+	}
 	usable := slices.DeleteFunc(slices.Clone(a.addresses), func(x assigner.Address) bool { return !x.Here || x.Blocked })
 	if len(s.IPs) > 0 {
 		return findNamedAddresses(usable, s.IPs, m)
 	}
 	if len(usable) == 0 {
-		return nil, explainNoAddress(m, a.addresses)
+		return nil, cmp.Or(a.ipv6Err, explainNoAddress(m, a.addresses))
 	}
 	// Addresses that are here come first. The sort is stable, so an IPv4 address stays before its IPv6 companion.
 	slices.SortStableFunc(usable, func(x, y assigner.Address) int { return rankAddress(x, m) - rankAddress(y, m) })

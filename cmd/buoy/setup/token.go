@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/buoy-lb/buoy/assigner"
@@ -20,6 +22,15 @@ type account struct {
 	token     string // "" in a cloud without tokens
 	provider  assigner.Provider
 	addresses []assigner.Address
+	ipv6Err   error // why addresses lacks the IPv6 addresses, or nil
+}
+
+// checkListed returns an error if the cloud has failed to list the family of any of ips.
+func (a *account) checkListed(ips []netip.Addr) error {
+	if a.ipv6Err != nil && slices.ContainsFunc(ips, netip.Addr.Is6) {
+		return remedy.Add(a.ipv6Err, "try again")
+	}
+	return nil
 }
 
 // findInstance returns what the cloud knows about the machine with this ID. If the cloud tells nothing, the ID serves as the
@@ -128,14 +139,22 @@ func (s *Setup) listAddresses(ctx context.Context, m *machineFacts, a *account) 
 	if !ok {
 		return assigner.Errorf(assigner.Own, "%s cannot list its addresses", m.cloud.Title)
 	}
-	defer s.printIfSlow("waiting for the API of %s", m.cloud.Title)()
+	stopNotice := s.printIfSlow("waiting for the API of %s", m.cloud.Title)
 	a.addresses, err = lister.Addresses(ctx)
+	stopNotice()
+	if errors.Is(err, assigner.ErrIPv6NotListed) {
+		a.ipv6Err = err
+		fact, _ := remedy.Split(err)
+		s.printText("%s\nSetup continues with the IPv4 addresses.", formatSentence(fact))
+		return nil
+	}
 	return err
 }
 
 // planTokenFile adds the file with the account's token to the plan, if the cloud has tokens.
 func (s *Setup) planTokenFile(p *plan, m *machineFacts, a *account) {
 	if m.cloud.HasToken() {
+		s.printText("If the API token expires, buoy can no longer move the address. Use a token\nwithout an expiry date, or replace it in time.")
 		s.planSecretFile(p, m.cloud.TokenFile, a.token)
 	}
 }
