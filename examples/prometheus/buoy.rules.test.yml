@@ -120,6 +120,7 @@ tests:
           - {labels: 'ALERTS{alertname="BuoyNoRedundancy",alertstate="firing",cluster="shop",severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="BuoyNoLeader",alertstate="firing",cluster="mail",severity="critical"}', value: 1}
           - {labels: 'ALERTS{alertname="BuoyNoRedundancy",alertstate="firing",cluster="wiki",severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="BuoyWarning",alertstate="firing",cluster="wiki",code="holder_votes",severity="warning"}', value: 1}
 
   # The address moves back and forth. The member that gets it counts the move. The third move is that
   # of minute 37. Scrapes and evaluations do not coincide, as in practice: increase() then returns a little more
@@ -190,3 +191,41 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{code="bridge_lines",member="lb2"}', value: 1}
+
+  # The token expires. The lead passes on twice, each time with a scrape that finds no leader, and the new leaders have
+  # never verified the address. In minute 20, the token is replaced.
+  - name: an expired token
+    interval: 1m
+    input_series:
+      - {series: 'buoy_address_verified_timestamp_seconds{cluster="web",node="lb1",ip="203.0.113.10"}', values: '0x3 stale'}
+      - {series: 'buoy_findings{cluster="web",node="lb1",code="cannot_write",health="warning",member="lb1"}', values: '1x3 stale'}
+      - {series: 'buoy_findings{cluster="web",node="lb2",code="cannot_write",health="warning",member="lb2"}', values: '_x5 1x3 stale'}
+      - {series: 'buoy_findings{cluster="web",node="lb3",code="cannot_write",health="warning",member="lb3"}', values: '_x10 1x9 stale'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="BuoyWarning",alertstate="firing",cluster="web",code="cannot_write",severity="warning"}', value: 1}
+      - expr: ALERTS
+        eval_time: 23m
+        exp_samples: []
+
+  # The rule knows no codes. The clock is wrong for only five minutes.
+  - name: any lasting finding
+    interval: 1m
+    input_series:
+      - {series: 'buoy_findings{cluster="web",node="lb1",code="would_not_start",health="warning",member="lb2"}', values: '1x20'}
+      - {series: 'buoy_findings{cluster="web",node="lb1",code="unit_disabled",health="warning",member="lb2"}', values: '1x20'}
+      - {series: 'buoy_findings{cluster="web",node="lb1",code="disk",health="warning",member="lb3"}', values: '1x20'}
+      - {series: 'buoy_findings{cluster="web",node="lb1",code="paused",health="warning"}', values: '1x20'}
+      - {series: 'buoy_findings{cluster="web",node="lb1",code="of_a_later_release",health="degraded"}', values: '1x20'}
+      - {series: 'buoy_findings{cluster="web",node="lb1",code="clock",health="warning",member="lb3"}', values: '1x5 stale'}
+    promql_expr_test:
+      - expr: count by (code) (max_over_time(ALERTS{alertname="BuoyWarning",alertstate="firing"}[20m]))
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{code="would_not_start"}', value: 1}
+          - {labels: '{code="unit_disabled"}', value: 1}
+          - {labels: '{code="disk"}', value: 1}
+          - {labels: '{code="paused"}', value: 1}
+          - {labels: '{code="of_a_later_release"}', value: 1}

@@ -21,6 +21,17 @@ groups:
           description: The floating IPs stay where they are, even on a node that dies. Bring back members until a majority of them is in contact. In a pair, bring back the member that has the vote.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-majority-is-lost
 
+      # This alert covers whatever "buoy status" keeps warning about, such as an expired token or a pause. It may
+      # fire beside a more specific one. Only the leader exports the findings, so the range spans a change of leader.
+      - alert: BuoyWarning
+        expr: max by (cluster, code) (max_over_time(buoy_findings[3m])) > 0
+        for: 12m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cluster {{ $labels.cluster }} has a lasting warning: {{ $labels.code }}"
+          description: The next failover may not work. "buoy status" on any member says what is wrong, and what to do.
+          runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/findings.md
+
       - alert: BuoyAddressNotVerified
         expr: time() - max by (cluster, ip) (buoy_address_verified_timestamp_seconds) > 900
         for: 1m

@@ -81,10 +81,10 @@ func (p prometheus) query(ctx context.Context, query string) (found []map[string
 }
 
 // seesRest returns an error unless so many members answer Prometheus, and no rule is about to fire. Versions may differ: they do in
-// each upgrade, and that rule waits for a day.
+// each upgrade, and that rule waits for a day. BuoyWarning stays pending for minutes after its finding has gone.
 func (p prometheus) seesRest(ctx context.Context, members int) error {
 	up, upErr := p.query(ctx, "up == 1")
-	pending, pendingErr := p.query(ctx, `ALERTS{alertstate="pending", alertname!="BuoyVersionsDiffer"}`)
+	pending, pendingErr := p.query(ctx, `ALERTS{alertstate="pending", alertname!~"BuoyVersionsDiffer|BuoyWarning"}`)
 	switch {
 	case upErr != nil || pendingErr != nil:
 		return errors.Join(upErr, pendingErr)
