@@ -2,6 +2,7 @@ package lab
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,6 +41,9 @@ const (
 	firstSteadyPort = 25000
 	lastPort        = 65535
 )
+
+// steadyRequests counts the steady requests of this process, so that a client does not reuse the ports of the one before it.
+var steadyRequests atomic.Int64
 
 // Client asks for the site from the internet. Its methods are safe for concurrent use, except for Start.
 type Client struct {
@@ -107,31 +112,49 @@ func RunClient(ctx context.Context, out io.Writer, target, interval, timeout str
 	running, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	lines := json.NewEncoder(out)
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for n := 0; running.Err() == nil; n++ {
-		wg.Go(func() {
-			q := request(context.Background(), "/", patience, func(ctx context.Context) (net.Conn, error) {
-				return fromPort(firstSteadyPort+n%(lastPort-firstSteadyPort)).DialContext(ctx, "tcp", target)
-			})
-			mu.Lock()
-			defer mu.Unlock()
-			if err := lines.Encode(q); err != nil {
-				stop(err) // the lab has gone
-			}
-		})
-		select {
-		case <-tick.C:
-		case <-running.Done():
+	sendRequests(running, target, every, patience, func(q checker.Request) {
+		if err := lines.Encode(q); err != nil {
+			stop(err) // the lab has gone
 		}
-	}
+	})
 	if ctx.Err() != nil {
 		return nil
 	}
 	return context.Cause(running)
+}
+
+// MeasureOutage runs the usual client in this process until ctx ends. It returns the longest outage in milliseconds, or nil if
+// the last request has failed.
+func MeasureOutage(ctx context.Context, target string) *float64 {
+	var requests []checker.Request
+	sendRequests(ctx, target, requestEvery, requestTimeout, func(q checker.Request) { requests = append(requests, q) })
+	slices.SortFunc(requests, func(a, b checker.Request) int { return cmp.Compare(a.Begun, b.Begun) })
+	gap, _, _ := outage(requests, 0)
+	return gap
+}
+
+// sendRequests sends a request at every interval until ctx ends. It calls record for one finished request at a time.
+func sendRequests(ctx context.Context, target string, interval, timeout time.Duration, record func(checker.Request)) {
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		port := firstSteadyPort + int(steadyRequests.Add(1))%(lastPort-firstSteadyPort)
+		wg.Go(func() {
+			q := request(context.Background(), "/", timeout, func(ctx context.Context) (net.Conn, error) {
+				return fromPort(port).DialContext(ctx, "tcp", target)
+			})
+			mu.Lock()
+			defer mu.Unlock()
+			record(q)
+		})
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+		}
+	}
 }
 
 // Request asks for a path once, on a new connection. It is not recorded.

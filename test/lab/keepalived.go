@@ -2,16 +2,12 @@ package lab
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
-	"text/template"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/internal/clock"
@@ -76,83 +72,12 @@ func (w *World) runsKeepalived() bool {
 // Key is the system's short name.
 func (k Keepalived) Key() string { return k.ID }
 
-// keepalivedConfig has net_namespace instead of `ip netns exec`, because the kernel reports the end of processes (track_process)
-// only in the first network namespace.
-var keepalivedConfig = template.Must(template.New("keepalived.conf").Parse(`net_namespace {{.B.Host.Namespace}}
-global_defs {
-  router_id {{.B.Name}}
-  vrrp_version {{.K.Version}}
-  script_user root
-  enable_script_security
-}
-{{if .Script -}}
-vrrp_script chk_haproxy {
-  script "{{.Script}}"
-  interval {{.Interval}}
-}
-{{else -}}
-vrrp_track_process chk_haproxy {
-  process {{.Process}}
-}
-{{end -}}
-{{if .K.Monitor -}}
-vrrp_script monitor {
-  script "{{.B.Dir}}/chk_monitor"
-  interval 1
-  timeout 2
-  fall 1
-}
-{{end -}}
-vrrp_instance VI_1 {
-  interface vpc
-  state BACKUP
-  virtual_router_id 33
-  priority {{.Priority}}
-  advert_int {{.K.Advert}}
-{{- if not .K.Multicast}}
-  unicast_src_ip {{.B.Private}}
-  unicast_peer {
-{{range .Peers}}    {{.}}
-{{end}}  }
-{{- end}}
-{{- if .K.Authenticated}}
-  authentication {
-    auth_type AH
-    auth_pass lab
-  }
-{{- end}}
-  virtual_ipaddress {
-    {{.Address}}
-  }
-{{- if .K.TracksPublicLink}}
-  track_interface {
-    pub
-  }
-{{- end}}
-  {{if .Script}}track_script{{else}}track_process{{end}} {
-    chk_haproxy
-  }
-{{- if .K.Monitor}}
-  track_script {
-    monitor
-  }
-{{- end}}
-  notify_master "{{.B.Dir}}/assign"
-}
-`))
-
 // Prepare writes keepalived's scripts.
 func (k Keepalived) Prepare(_ context.Context, b *Balancer) error {
-	patience := "0.52" // two timeouts of buoy's check, and the time between them
-	if k.Quick {
-		patience = "0.25"
-	}
 	return errors.Join(
 		// A wrapper: keepalived 2.2 resolves /bin/pidof to killall5, which it links to.
 		b.writeScript("chk_haproxy", "exec pidof "+b.haproxyName),
-		// keepalived 2.2 runs a script at most once a second, so each run asks five times.
-		b.writeScript("chk_monitor", "exec curl --silent --fail --fail-early --noproxy '*' --rate 5/s --max-time "+patience+
-			strings.Repeat(" http://127.0.0.1"+haproxyfile.MonitorPath, 5)),
+		b.writeScript("chk_monitor", k.MonitorCommand("http://127.0.0.1"+haproxyfile.MonitorPath)),
 		b.writeScript("assign", "exec "+b.assignCommand(strconv.Itoa(b.Droplet))),
 	)
 }
@@ -160,30 +85,31 @@ func (k Keepalived) Prepare(_ context.Context, b *Balancer) error {
 // writeConfig writes keepalived.conf, which names the present peers and HAProxy's present process.
 func (k Keepalived) writeConfig(b *Balancer) error {
 	// keepalived 2.2 insists on a virtual address. It gets an unused one, unless it must add the floating IP.
-	values := map[string]any{"K": k, "B": b, "Process": b.haproxyName, "Priority": b.Priority, "Address": "10.114.0.100/24"}
+	node := KeepalivedNode{
+		Keepalived: k, Name: b.Name, Interface: "vpc", Namespace: b.Host.Namespace, Dir: b.Dir,
+		Priority: b.Priority, Private: b.Private, Address: "10.114.0.100/24",
+	}
 	if network := b.world.opts.Public; network == Hetzner || network == Layer2 {
-		values["Address"] = FloatingIP.String() + "/32 dev pub"
+		node.Address = FloatingIP.String() + "/32 dev pub"
 	}
 	if k.Highest != 0 {
-		values["Priority"] = k.Highest - slices.Index(b.world.Balancers, b)
+		node.Priority = k.Highest - slices.Index(b.world.Balancers, b)
 	}
 	switch k.Check {
 	case ByKernel:
+		node.Process = b.haproxyName
 	case ByPidof:
-		values["Script"], values["Interval"] = b.Path("chk_haproxy"), 2
+		node.Script, node.Interval = b.Path("chk_haproxy"), 2
 	case BySignal:
-		values["Script"], values["Interval"] = fmt.Sprint("/bin/kill -0 ", b.HAProxy.PID()), 1
+		node.Script, node.Interval = fmt.Sprint("/bin/kill -0 ", b.HAProxy.PID()), 1
 	}
-	var peers []netip.Addr
 	for _, other := range b.world.Balancers {
 		if other != b {
-			peers = append(peers, other.Private)
+			node.Peers = append(node.Peers, other.Private)
 		}
 	}
-	values["Peers"] = peers
-	var text bytes.Buffer
-	err := keepalivedConfig.Execute(&text, values)
-	return errors.Join(err, os.WriteFile(b.configFile(), text.Bytes(), 0o644))
+	text, err := node.FormatConfig()
+	return errors.Join(err, os.WriteFile(b.configFile(), []byte(text), 0o644))
 }
 
 // Start runs the daemon. Its log gets the time of each line, which its own lacks below

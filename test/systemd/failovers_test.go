@@ -3,12 +3,14 @@
 package systemd
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"os"
 	"runtime"
 	"slices"
-	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/lab"
 	"github.com/buoy-lb/buoy/test/lab/report"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
@@ -101,6 +104,7 @@ func installFailoverSystems(t *testing.T) *failoverScene {
 	s := &failoverScene{scene: newScene(t)}
 	s.cloud = s.bootOnDigitalOcean(0)
 	routeReservedIP(t, s.cloud)
+	run(t, "sh", "-c", "echo 1024 9999 >/proc/sys/net/ipv4/ip_local_port_range") // The lab's client has the higher ports.
 	keepApplied(t, "ip", func() string {
 		at, via := s.deliver()
 		if s.cloud.Holder(floatingIP) == 0 {
@@ -153,7 +157,14 @@ func (s *failoverScene) suffer(fault failoverFault) report.Trial {
 	lb1 := s.machines[0]
 	s.served(lb1.name)
 	s.cloud.SetLatency(dotest.Fixed(failoverCloud))
-	c := startEagerClient(s.t, s.deliver)
+	ctx, stop := context.WithCancel(s.t.Context())
+	defer stop()
+	var sample report.Trial
+	var watchers sync.WaitGroup
+	s.t.Cleanup(watchers.Wait)
+	at, _ := s.deliver()
+	watchers.Go(func() { sample.Outage = lab.MeasureOutage(ctx, at+":80") })
+	watchers.Go(func() { sample.Moves = s.countMoves(ctx) })
 	time.Sleep(2*time.Second + rand.N(time.Second)) // The fault must not always meet the checks at the same point.
 	fault.begin(lb1)
 	if fault.end == nil {
@@ -165,57 +176,48 @@ func (s *failoverScene) suffer(fault failoverFault) report.Trial {
 		defer fault.end(lb1)
 	}
 	time.Sleep(500 * time.Millisecond) // The client, too, must have had an answer.
-	gap, moves := c.stop()
-	return report.Trial{Outage: new(gap.Seconds() * 1e3), Moves: moves}
+	stop()
+	watchers.Wait()
+	if sample.Outage == nil {
+		s.t.Fatalf("%s: the client was not served at the end", fault.name)
+	}
+	return sample
 }
 
-// tunedKeepalived is the lab's well-tuned configuration with its script. track_process does not work in a machine of this package,
-// because the kernel reports ended processes only to its first namespace. The arguments are the priority, the machine's own
-// address, its peers, and its droplet.
-const tunedKeepalived = `global_defs {
-    vrrp_version 3
-    script_user root
-    enable_script_security
+// countMoves returns how often the address has changed its holder until ctx ends.
+func (s *failoverScene) countMoves(ctx context.Context) (moves int) {
+	holder := s.cloud.Holder(floatingIP)
+	for tick := time.Tick(5 * time.Millisecond); ctx.Err() == nil; <-tick {
+		if now := s.cloud.Holder(floatingIP); now != holder {
+			holder = now
+			moves++
+		}
+	}
+	return moves
 }
-vrrp_script monitor {
-    script "/usr/local/bin/check-monitor"
-    interval 1
-    timeout 2
-    fall 1
-}
-vrrp_instance VI_1 {
-    interface eth1
-    state BACKUP
-    virtual_router_id 33
-    priority %d
-    advert_int 0.1
-    unicast_src_ip %s
-    unicast_peer {
-        %s
-    }
-    virtual_ipaddress {
-        10.114.0.100/20
-    }
-    track_script {
-        monitor
-    }
-    notify_master "/usr/local/bin/assign-ip 203.0.113.10 %d"
-}
-`
 
-// checkMonitor asks as often and as patiently as buoy's check. keepalived 2.2 runs a script at most once a second, so each run asks
-// five times.
-var checkMonitor = "#!/bin/sh\nexec curl --silent --fail --fail-early --rate 5/s --max-time 0.52" + strings.Repeat(" http://127.0.0.1/buoy-health", 5) + "\n"
-
-// installTunedKeepalived writes keepalived's files on the machine with this index.
+// installTunedKeepalived writes the lab's well-tuned configuration on the machine with this index. It has only the script:
+// track_process does not work here, because the kernel reports ended processes only to its first namespace.
 func (m *machine) installTunedKeepalived(index int) {
 	m.t.Helper()
-	peers := slices.Delete([]string{formatPrivateAddress(0), formatPrivateAddress(1), formatPrivateAddress(2)}, index, index+1)
-	m.write("/etc/keepalived/keepalived.conf", fmt.Sprintf(tunedKeepalived, 150-10*index, m.address, strings.Join(peers, "\n        "), firstDroplet+index+1))
-	m.write("/usr/local/bin/check-monitor", checkMonitor)
+	node := lab.KeepalivedNode{
+		Keepalived: lab.Tuned, Name: m.name, Interface: "eth1", Dir: "/usr/local/bin",
+		Priority: 150 - 10*index, Private: netip.MustParseAddr(m.address), Address: "10.114.0.100/20",
+	}
+	node.Monitor = true
+	for other := range 3 {
+		if other != index {
+			node.Peers = append(node.Peers, netip.MustParseAddr(formatPrivateAddress(other)))
+		}
+	}
+	config, err := node.FormatConfig()
+	m.must(err)
+	m.write("/etc/keepalived/keepalived.conf", config)
+	m.write("/usr/local/bin/chk_monitor", "#!/bin/sh\n"+node.MonitorCommand("http://127.0.0.1/buoy-health")+"\n")
+	m.write("/usr/local/bin/assign", fmt.Sprintf("#!/bin/sh\nexec /usr/local/bin/assign-ip %v %d\n", floatingIP, firstDroplet+index+1))
 	m.write("/usr/local/bin/assign-ip", assignIP)
 	m.write("/root/do-token", token+"\n")
-	m.run("chmod 755 /usr/local/bin/check-monitor /usr/local/bin/assign-ip")
+	m.run("chmod 755 /usr/local/bin/*")
 }
 
 // startKeepalived starts lb1 first, so that no backup asks the cloud.
