@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"syscall"
 	"time"
 
@@ -17,7 +15,6 @@ import (
 // Outages says what `make outages` measures: how long clients are not served while the cloud is slow.
 type Outages struct {
 	Trials  int
-	Docs    string // folder of benchmarks.md
 	Version string // of buoy
 }
 
@@ -64,7 +61,7 @@ func stoppedFor(d time.Duration) Fault {
 	}
 }
 
-// Outages measures each system with each cloud and fault, and writes the table into benchmarks.md.
+// Outages measures each system with each cloud and fault, and prints the table.
 func (l *Lab) Outages(ctx context.Context, o Outages) error {
 	r := report.Outages{Date: time.Now().UTC(), Version: o.Version, Machine: machine()}
 	for _, s := range outageSystems {
@@ -83,15 +80,8 @@ func (l *Lab) Outages(ctx context.Context, o Outages) error {
 			r.Rows = append(r.Rows, row)
 		}
 	}
-	file := filepath.Join(o.Docs, "benchmarks.md")
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	if text, err = report.Update(text, "outages", r.Markdown()); err != nil {
-		return err
-	}
-	return os.WriteFile(file, text, 0o644)
+	l.say("\n%s", r.Markdown())
+	return nil
 }
 
 // measureOutages lets the systems suffer f in turn, with one cloud.

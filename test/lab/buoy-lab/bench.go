@@ -60,7 +60,6 @@ func outagesCommand(f *flags) *cobra.Command {
 		},
 	}
 	c.Flags().IntVar(&o.Trials, "trials", 3, "samples of each fault, system and cloud")
-	c.Flags().StringVar(&o.Docs, "docs", "docs", "folder of benchmarks.md")
 	c.Flags().StringVar(&o.Version, "buoy-version", "", "what to call the daemon under test")
 	return c
 }

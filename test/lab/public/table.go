@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/lab"
 )
 
 var colours = map[view.Health]string{view.HealthOK: "green", view.HealthWarning: "yellow", view.HealthDegraded: "red"}
@@ -31,16 +32,16 @@ func (t Trial) cell() string {
 	return strings.Join(parts, ", ")
 }
 
-// Table returns the trials that keepalived has played too, as a table in Markdown.
+// Table returns the plays that keepalived has played too, as a table in Markdown. It has only DigitalOcean's network.
 func Table(trials []Trial) []byte {
 	var b bytes.Buffer
-	b.WriteString("| On the holder | Network | keepalived with `track_interface` | buoy |\n| --- | --- | --- | --- |\n")
+	b.WriteString("| On the holder | keepalived with `track_interface` | buoy |\n| --- | --- | --- |\n")
 	for _, theirs := range trials {
 		i := slices.IndexFunc(trials, func(t Trial) bool {
 			return t.Play.Key == theirs.Play.Key && t.Network == theirs.Network && !t.Keepalived
 		})
-		if theirs.Keepalived && i >= 0 {
-			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", theirs.Play.Title, theirs.Network, theirs.cell(), trials[i].cell())
+		if theirs.Keepalived && theirs.Network == lab.DigitalOcean && i >= 0 {
+			fmt.Fprintf(&b, "| %s | %s | %s |\n", theirs.Play.Title, theirs.cell(), trials[i].cell())
 		}
 	}
 	return b.Bytes()

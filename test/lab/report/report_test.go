@@ -357,6 +357,10 @@ func TestProseSurvivesRefresh(t *testing.T) {
 	if _, err := Refresh(bytes.Replace(doc, []byte("<!-- end odd -->\n"), nil, 1), r); err == nil {
 		t.Error("a block was lost, and Refresh did not say so")
 	}
+	short := "<!-- begin repeat -->\n<!-- end repeat -->\n"
+	if got, err := Refresh([]byte(short), r); err != nil || !bytes.Contains(got, []byte("seed")) {
+		t.Errorf("a document with only one block: %v\n%s", err, got)
+	}
 }
 
 func TestResultsThatContradictThemselvesAreRefused(t *testing.T) {

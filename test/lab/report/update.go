@@ -81,12 +81,15 @@ func lines(doc []byte, text string) []span {
 }
 
 // Refresh puts new results into a document that Markdown made and people may have edited
-// since. Every block must still be there: one left out would go stale unseen.
+// since. They may have removed whole blocks. A block with only one marker is an error.
 func Refresh(doc []byte, r Results) ([]byte, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	for _, b := range blocks(r) {
+		if !bytes.Contains(doc, []byte(" "+b.name+" -->")) {
+			continue
+		}
 		var err error
 		if doc, err = Update(doc, b.name, b.body); err != nil {
 			return nil, err
