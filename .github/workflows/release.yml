@@ -1,4 +1,5 @@
-# For a tag such as v0.1.0: runs `make check-release`, builds the packages, and attaches them and their checksums to the tag's release.
+# For a tag such as v0.1.0: runs `make check-release` and govulncheck, builds the packages, and attaches them and their checksums to
+# the tag's release. It uses the newest patch release of the Go in go.mod's toolchain line, which may have security fixes.
 name: release
 
 on:
@@ -16,16 +17,19 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # All parts but aws, which needs micromamba.
-        part: [apidiff, reproducible, systemd, migration, recipes, histories, lab, outside, mutants]
+        # All parts but aws, which needs micromamba. vulncheck runs below, with the Go that builds the packages.
+        part: [apidiff, reproducible, fuzz, systemd, migration, recipes, histories, lab, outside, mutants]
     steps:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # Tests build the earlier releases from the history.
           persist-credentials: false
+      - id: go
+        run: sed -nE 's/^toolchain go([0-9]+\.[0-9]+).*/version=\1/p' go.mod >>"$GITHUB_OUTPUT"
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: ${{ steps.go.outputs.version }}
+          check-latest: true
       - name: Let root use the clone, and make Debian machines on Ubuntu
         run: |
           sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
@@ -44,11 +48,14 @@ jobs:
         with:
           fetch-depth: 0 # The version comes from the tags and the history.
           persist-credentials: false
+      - id: go
+        run: sed -nE 's/^toolchain go([0-9]+\.[0-9]+).*/version=\1/p' go.mod >>"$GITHUB_OUTPUT"
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod # the version in its toolchain line
+          go-version: ${{ steps.go.outputs.version }}
+          check-latest: true
           cache: false # A release uses nothing that another run has built.
-      - run: make test dist
+      - run: make vulncheck test dist
       - name: Attach the files
         env:
           GH_TOKEN: ${{ github.token }}
