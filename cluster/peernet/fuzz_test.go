@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,23 +15,30 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/buoy-lb/buoy/internal/network"
+	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
-// FuzzGreeting: readGreeting accepts any data from a peer, and reads nothing after the greeting.
+// FuzzGreeting: readGreeting accepts any data from a peer, returns only clean text, and reads nothing after the greeting.
 func FuzzGreeting(f *testing.F) {
 	for _, seed := range []string{"ok\n", "refused: too early\nPRI * HTTP/2.0", "web lb1-7f3a2c\n", "web \n", "db lb1\n", " \n\n", "ok"} {
 		f.Add([]byte(seed))
 	}
+	f.Add([]byte("refused: \x1b[2J\xff\n"))
+	f.Add([]byte("refused: " + strings.Repeat("x", maxLine) + "\n"))
 	id := newIdentity(f, "web", "lb2", keyB)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		first, rest, whole := bytes.Cut(data, []byte("\n"))
+		if len(first) > maxLine { // The line is cut at the first byte that is too many.
+			first, rest = data[:maxLine+1], data[maxLine+1:]
+			whole = true
+		}
 		for _, read := range []func(io.Reader) (string, error){readGreeting, id.readName} {
 			r := bytes.NewReader(data)
 			said, err := read(r)
 			if err != nil {
 				continue
 			}
-			if !whole || len(said) > maxLine || !bytes.Contains(first, []byte(said)) {
+			if !whole || !strings.HasSuffix(oneline.Clean(string(first)), said) {
 				t.Errorf("%q was heard in %q", said, data)
 			}
 			if r.Len() != len(rest) {
