@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/buoy-lb/buoy/assigner"
@@ -34,8 +35,8 @@ func TestDescribeKnowsItsService(t *testing.T) {
 	for _, body := range []string{"", "latest\n", "<html>\n", "i-0123abcd", "0"} {
 		_, url := recording(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
 		p := newProject(t).provider(t, func(o *Options) { o.MetadataURL = url })
-		if got, err := p.Describe(t.Context()); err == nil {
-			t.Errorf("%q: %+v", body, got)
+		if got, err := p.Describe(t.Context()); err == nil || !strings.Contains(err.Error(), "is not a server's ID") {
+			t.Errorf("%q: %+v, %v; want an error that says that this is not a server's ID", body, got, err)
 		}
 	}
 }
