@@ -321,7 +321,7 @@ func sleeper(t *testing.T, name string) *exec.Cmd {
 }
 
 func TestProcessDeathIsAnEvent(t *testing.T) {
-	name := fmt.Sprintf("bsleep-%d-long", os.Getpid()) // more than 15 bytes
+	name := fmt.Sprintf("bsleep-%07d-long", os.Getpid()) // more than 15 bytes
 	p := NewProcess(name, "")
 	defer p.Close()
 	if r := p.Check(t.Context()); r.State != HardFailure || r.Certain || !strings.Contains(r.Output, name[:maxComm]) {
