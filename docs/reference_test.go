@@ -167,7 +167,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 // otherPages returns the pages outside the manual, such as the changelog and the design notes.
 func otherPages(t *testing.T) (found []string) {
 	t.Helper()
-	for _, pattern := range []string{"../[CS]*.md", "../examples/*.md", "../*/DESIGN.md", "../*/*/DESIGN.md"} {
+	for _, pattern := range []string{"../[CS]*.md", "../examples/*.md", "../test/*.md", "../test/*/README.md", "../*/DESIGN.md", "../*/*/DESIGN.md"} {
 		paths, _ := filepath.Glob(pattern) // The patterns are valid.
 		found = append(found, paths...)
 	}

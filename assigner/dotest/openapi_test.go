@@ -23,7 +23,7 @@ func loadVendor(t *testing.T) *openapi3.T {
 	t.Helper()
 	file := os.Getenv("BUOY_DO_OPENAPI")
 	if file == "" {
-		t.Skip("needs DigitalOcean's OpenAPI description: name its file in BUOY_DO_OPENAPI, as docs/development.md says")
+		t.Skip("needs DigitalOcean's OpenAPI description: name its file in BUOY_DO_OPENAPI, as test/README.md says")
 	}
 	doc, err := openapi3.NewLoader().LoadFromFile(file)
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// The bounds that docs/lab.md gives are those of the judge.
+// The bounds that README.md gives are those of the judge.
 func TestDocumentGivesTheBounds(t *testing.T) {
-	text, err := os.ReadFile("../../docs/lab.md")
+	text, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func TestDocumentGivesTheBounds(t *testing.T) {
 		bound = regexp.MustCompile(`(\d)s$`).ReplaceAllString(bound, "$1 s")
 		row := regexp.MustCompile(`(?m)^\| ` + property + ` \|.*$`).FindString(string(text))
 		if !strings.Contains(row, bound) {
-			t.Errorf("%s is bound by %s; docs/lab.md: %s", property, bound, row)
+			t.Errorf("%s is bound by %s; README.md: %s", property, bound, row)
 		}
 	}
 }
