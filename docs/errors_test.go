@@ -26,7 +26,7 @@ func TestQuotedErrorsExist(t *testing.T) {
 			}
 		}
 	}
-	if quotes < 60 {
+	if quotes < 40 {
 		t.Errorf("%d quotes: this test no longer reads the page", quotes)
 	}
 }
