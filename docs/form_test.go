@@ -19,7 +19,7 @@ func listIndex(t *testing.T) (sections [][]string) {
 
 // TestIndexHasEachPage: the index lists each page once, and the README's table has the same sections and pages.
 func TestIndexHasEachPage(t *testing.T) {
-	index, listed := listIndex(t), []string{"../README.md", "README.md"}
+	index, listed := listIndex(t), append([]string{"../README.md", "README.md"}, movedPages...)
 	for _, section := range index {
 		listed = append(listed, section[1:]...)
 	}

@@ -177,7 +177,7 @@ func otherPages(t *testing.T) (found []string) {
 // TestNamedAnchorsExist: each heading that a message, a unit or an alert rule names exists. So do those that the supported builds
 // name, because their messages and rules outlive an upgrade.
 func TestNamedAnchorsExist(t *testing.T) {
-	named := []string{"errors.md#who-leads", "membership.md#upgrading"}
+	named := slices.Clone(releasedLinks)
 	for _, folder := range []string{"assigner", "cluster", "cmd", "examples", "fsm", "healthcheck", "internal", "packaging"} {
 		err := filepath.WalkDir("../"+folder, func(path string, entry fs.DirEntry, err error) error {
 			if err == nil && entry.Type().IsRegular() {
