@@ -90,3 +90,17 @@ func countWords(text string) int {
 	text = strings.ReplaceAll(unread.ReplaceAllString(text, ""), "<br>", " ")
 	return len(word.FindAllString(text, -1))
 }
+
+// TestManualIsShort limits the words of the manual, counted as by wc -w docs/*.md.
+func TestManualIsShort(t *testing.T) {
+	const limit = 35000
+	words := 0
+	for _, path := range pages(t) {
+		if path != "../README.md" {
+			words += len(strings.Fields(read(t, path)))
+		}
+	}
+	if words > limit {
+		t.Errorf("the manual has %d words, want at most %d: say each thing once, and move algorithms to a DESIGN.md", words, limit)
+	}
+}
