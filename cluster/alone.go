@@ -30,8 +30,9 @@ type aloneState struct {
 
 // askCloudIfAlone asks the cloud for the holder of the first address, if this node is the holder of a pair and has no leader.
 func (l *loop) askCloudIfAlone(r reading) {
-	a, now := &l.alone, r.now
-	if l.lead != nil || l.cfg.Claimer == nil || l.transport.Leaderless() < askAloneAfter || !l.IsPair() {
+	a := &l.alone
+	now := r.now
+	if !l.isAloneInPair() {
 		a.since = time.Time{}
 		if r.hasRecentLeader() { // Until then the log may be out of date, although a leader has returned.
 			l.confirmedAloneAt.Store(nil)
@@ -39,8 +40,11 @@ func (l *loop) askCloudIfAlone(r reading) {
 		return
 	}
 	ip := l.cfg.FloatingIPs[0]
-	if r.state.Claims[ip].Holder != l.cfg.Member.ID || a.running {
-		return
+	if r.state.Claims[ip].Holder != l.cfg.Member.ID {
+		return // A standby is BACKUP with or without a leader.
+	}
+	if a.running {
+		return // The cloud has not answered the last question yet.
 	}
 	if a.since.IsZero() {
 		a.since = now
@@ -55,7 +59,8 @@ func (l *loop) askCloudIfAlone(r reading) {
 	if now.Sub(a.askedAt) < interval-tickInterval/10 { // The steps of the loop are not exactly a tick apart.
 		return
 	}
-	a.running, a.askedAt = true, now
+	a.running = true
+	a.askedAt = now
 	first := a.since.Equal(now)
 	l.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(l.ctx, aloneLifetime/2) // The last confirmation lasts until the next answer.
@@ -63,15 +68,39 @@ func (l *loop) askCloudIfAlone(r reading) {
 		holding, err := l.cfg.Claimer.Holder(ctx, ip)
 		l.postToLoop(func(l *loop) {
 			a.running = false
-			hinted := hinted && l.hint.Load() != nil // The hint may be from before the machine lost its whole network.
-			switch {
-			case err == nil && holding.Instance != l.cfg.Member.Instance:
-				l.confirmedAloneAt.Store(nil)
-			case err == nil, hinted && (first || l.holdsAlone()): // An outage of the API alone must not run a hook.
+			if err == nil {
+				if holding.Instance == l.cfg.Member.Instance {
+					l.confirmedAloneAt.Store(&now)
+				} else {
+					l.confirmedAloneAt.Store(nil)
+				}
+				return
+			}
+			// An outage of the API alone must not run a hook, so the hint stands in for the answer.
+			if !hinted {
+				return
+			}
+			if l.hint.Load() == nil {
+				return // The hint dates from before the machine lost its whole network.
+			}
+			if first || l.holdsAlone() { // A hint can keep this node MASTER, but cannot make it MASTER again.
 				l.confirmedAloneAt.Store(&now)
 			}
 		})
 	})
+}
+
+// isAloneInPair reports whether this node is a balancer of a pair, and has waited long enough for a leader.
+func (l *loop) isAloneInPair() bool {
+	switch {
+	case l.lead != nil:
+		return false
+	case l.cfg.Claimer == nil:
+		return false // A witness never calls the cloud.
+	case l.transport.Leaderless() < askAloneAfter:
+		return false // The vote may just be passing to the partner.
+	}
+	return l.IsPair()
 }
 
 // holdsAlone reports whether the cloud has recently told this node, which had no leader, that it has the address.
