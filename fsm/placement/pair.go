@@ -90,25 +90,40 @@ type PairLeader struct {
 // ChooseVoter returns the ID of the member of the pair v that should have the only vote. The leader keeps the vote unless it
 // has a reason to pass the vote, and its partner could use it.
 func (v View) ChooseVoter(l PairLeader) string {
-	leader, _ := v.findMember(l.ID)
-	partner := v.PartnerOf(l.ID)
-	if !partner.Reachable || !partner.CaughtUp {
-		return l.ID
-	}
-	if !partner.canWrite() {
-		// A standby that waits for its new public address can write soon, and must have the vote if the holder is lost meanwhile.
-		if l.AtRest && l.Holder == l.ID && v.Verifier(partner.Member.ID) == l.ID && partner.Report.AwaitsAddress {
-			return partner.Member.ID
-		}
-		return l.ID
-	}
-	// A standby that cannot write now keeps the vote, because it may be able to when the holder is lost.
-	isUseless := l.Holder == l.ID || (!leader.canWrite() && v.Verifier(l.ID) == "")
-	isBetterPlaced := !v.CutOff(partner.Member.ID) || !leader.canWrite()
-	if l.Stops || (l.AtRest && isUseless) || (l.Stuck && isBetterPlaced) {
+	if partner := v.PartnerOf(l.ID); v.shouldPassVote(l, partner) {
 		return partner.Member.ID
 	}
 	return l.ID
+}
+
+// shouldPassVote reports whether the leader of a pair should pass the vote to its partner.
+func (v View) shouldPassVote(l PairLeader, partner Candidate) bool {
+	if !partner.Reachable || !partner.CaughtUp {
+		return false // The partner could not lead.
+	}
+	holdsAtRest := l.AtRest && l.Holder == l.ID
+	if !partner.canWrite() {
+		if !holdsAtRest {
+			return false // The partner could not make any write that is due.
+		}
+		// A standby that waits for its new public address can write soon, and must have the vote if the holder is lost meanwhile.
+		return v.Verifier(partner.Member.ID) == l.ID && partner.Report.AwaitsAddress
+	}
+	leader, _ := v.findMember(l.ID)
+	switch {
+	case l.Stops:
+		return true // The only vote must not go down with this daemon.
+	case holdsAtRest:
+		return true // The standby must be a majority by itself when the holder is lost.
+	case leader.canWrite():
+		return l.Stuck && !v.CutOff(partner.Member.ID) // A partner that is cut off would probably be stuck too.
+	case l.Stuck:
+		return true // A write is due, and only the partner can make it.
+	case l.AtRest:
+		// A standby that only lacks the cloud's API keeps the vote, because the API may be back when the holder is lost.
+		return v.Verifier(l.ID) == ""
+	}
+	return false
 }
 
 // Verifier returns the ID of the member that asks the cloud in place of the leader id, or "" if the leader asks by itself. That is
