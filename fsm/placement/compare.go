@@ -92,43 +92,98 @@ func (c Comparison) IsCalm() bool { return c.wins == 0 && c.accepts && len(c.rea
 func (c Comparison) addRound(r Round, v View, standby string, silence time.Duration) Comparison {
 	next := Comparison{reached: slices.Clone(c.reached), hasServed: c.hasServed, accepts: true}
 	if r.Offline {
-		return next
+		return next // The fault is the standby's own, so its run of wins ends.
 	}
 	self, _ := v.findMember(standby)
 	usual := self.Report.Rehearsal
 	var better, worse, compared, isUnclear bool
 	for _, g := range r.Ports {
 		atRest := usual.ResultAt(g.Port)
-		isRejected := atRest == fsm.RehearsalRejected || (atRest == "" && usual.Has(fsm.RehearsalRejected))
-		if (isRejected || atRest == fsm.RehearsalNoAnswer) && g.Holder < GradeAnswer { // The holder has not answered while it was well.
-			g.Standby, g.HTTP, isUnclear = min(g.Standby, GradeConnection), false, true
+		if g.Holder < GradeAnswer && !expectsAnswer(usual, atRest) {
+			// The holder did not answer while it was healthy either, so only the connections can be compared.
+			g.Standby = min(g.Standby, GradeConnection)
+			g.HTTP = false
+			isUnclear = true
 		}
-		wasReached := atRest != "" && atRest != fsm.RehearsalUnreached
-		if (g.Holder > GradeNoConnection || wasReached) && !slices.Contains(next.reached, g.Port) {
-			next.reached = append(next.reached, g.Port)
-		}
-		if !slices.Contains(next.reached, g.Port) && !v.hasProbeWorked(self, r.Way, g.Port) {
-			continue // A firewall may always have kept the standby from this port.
-		}
-		if g.HolderRefuses && !slices.Contains(next.reached, g.Port) && v.isClosedAtHolder(standby, r.Way, g.Port) {
-			continue // The holder has refused there while it served, as it does if HAProxy binds only the floating IP.
+		if !slices.Contains(next.reached, g.Port) {
+			reachedAtRest := atRest != "" && atRest != fsm.RehearsalUnreached
+			switch {
+			case g.Holder > GradeNoConnection || reachedAtRest:
+				next.reached = append(next.reached, g.Port) // From now on, a failure at this port counts.
+			case !v.hasProbeWorked(self, r.Way, g.Port):
+				continue // A firewall may always have kept the standby from this port.
+			case g.HolderRefuses && v.isClosedAtHolder(standby, r.Way, g.Port):
+				continue // The holder also refused there while it served, as it does if HAProxy binds only the floating IP.
+			}
 		}
 		compared = true
-		better = better || g.Standby > g.Holder
-		worse = worse || g.Standby < g.Holder
-		next.accepts = next.accepts && g.Holder >= min(g.Standby, GradeConnection)
-		lacksAnswer := g.HTTP && g.Holder < GradeAnswer
-		next.HolderFails = next.HolderFails || g.Holder < max(g.Standby, GradeConnection) || lacksAnswer
+		if g.Standby > g.Holder {
+			better = true
+		}
+		if g.Standby < g.Holder {
+			worse = true
+		}
+		if g.Holder < min(g.Standby, GradeConnection) {
+			next.accepts = false // Only the standby accepts connections at this port.
+		}
+		if g.holderFails() {
+			next.HolderFails = true
+		}
 	}
-	next.HolderServes = compared && !next.HolderFails && (!isUnclear || usual.Has(fsm.RehearsalAnswered))
-	next.hasServed = next.hasServed || next.HolderServes
-	if !compared {
-		better = r.standbyAnswersEverywhere() || (silence >= blindSilence && !self.Report.HasNoServer())
+
+	switch {
+	case !compared:
+		better = r.favorsStandbyBlindly(self, silence)
+	case next.HolderFails:
+		next.HolderServes = false
+	case isUnclear:
+		// A hung HAProxy accepts connections too, so another port must be able to show an answer.
+		next.HolderServes = usual.Has(fsm.RehearsalAnswered)
+	default:
+		next.HolderServes = true
 	}
-	if better && !worse {
+	if next.HolderServes {
+		next.hasServed = true
+	}
+	if better && !worse { // A move must not trade the clients of one port for those of another.
 		next.wins = c.wins + 1
 	}
 	return next
+}
+
+// expectsAnswer reports whether a healthy holder may be expected to answer at a port whose result in the rehearsal is atRest.
+func expectsAnswer(usual *fsm.Rehearsal, atRest fsm.RehearsalResult) bool {
+	switch atRest {
+	case fsm.RehearsalRejected, fsm.RehearsalNoAnswer:
+		return false
+	case "": // The port has not been tried. A holder that rejects the standby at another port probably does so here too.
+		return !usual.Has(fsm.RehearsalRejected)
+	default:
+		return true
+	}
+}
+
+// holderFails reports whether the holder fails the clients of this port.
+func (g PortGrades) holderFails() bool {
+	switch {
+	case g.Holder == GradeNoConnection:
+		return true
+	case g.HTTP:
+		return g.Holder < GradeAnswer
+	}
+	// Other protocols may never answer the request, so only the standby can show that more than a connection is possible.
+	return g.Holder < g.Standby
+}
+
+// favorsStandbyBlindly reports whether the standby wins a round in which no port says anything about the holder.
+func (r Round) favorsStandbyBlindly(standby Candidate, silence time.Duration) bool {
+	switch {
+	case r.standbyAnswersEverywhere():
+		return true // Clients are certain to be served after a move.
+	case silence < blindSilence:
+		return false // Nothing shows that a move would help, and the holder may be back soon.
+	}
+	return !standby.Report.HasNoServer()
 }
 
 // hasProbeWorked reports whether probes from outside of this kind have reached this port. A member reports no probe that has
