@@ -73,30 +73,49 @@ func (p *placer) placementOrder() []int {
 // firstAddress is the current state of the first address, and first is its Placement.
 func (p *placer) placeWithFirst(a, firstAddress Address, first Placement) Placement {
 	c, _ := p.findMember(first.Member)
-	if !isEligible(c) || first.Leave || a.isRefused(c) || p.isFull(a, c) {
-		return p.placeAddress(a)
+	if first.Leave || !isEligible(c) {
+		return p.placeAddress(a) // The first address is only left where it is, so there is no choice to follow.
+	}
+	if a.isRefused(c) || p.isFull(a, c) {
+		return p.placeAddress(a) // The cloud would not give this address to that member.
 	}
 	placement := Placement{IP: a.IP, Member: c.Member.ID, Reason: first.Reason, Until: first.Until, Next: first.Next}
 	holder, _ := p.findMember(a.Holder)
 	moving := first.Reason.Code == fsm.ReasonMoving
-	firstMayBeRefused := len(firstAddress.Refused) > 0 && (firstAddress.Moving || firstAddress.Holder != c.Member.ID)
-	firstStays := firstAddress.Holder == c.Member.ID && !moving
 	switch {
-	case firstMayBeRefused && isEligible(holder) && !a.isRefusedForHolder():
-		// Perhaps a machine can have only one address. This address waits, so that it does not take the place of the first.
-		placement.Member, placement.Reason = a.Holder, fsm.Reason{Code: fsm.ReasonHolding, Member: holder.displayName()}
-	case first.Reason.Code.IsReachabilityFault() && isEligible(holder) && a.Holder != c.Member.ID:
-		// This address may be the reason why the first address moves. If it left earlier, that reason would be gone.
-		placement.Member, placement.Reason = a.Holder, fsm.Reason{Code: fsm.ReasonHolding, Member: holder.displayName()}
-	case firstStays && a.Holder != c.Member.ID && isEligible(holder) && a.Reach.Standings[c.Member.ID].Unreachable != "":
-		// The first address has found no better member, but that is no reason to bring this one into the same fault.
-		placement.Member, placement.Reason = a.Holder, fsm.Reason{Code: fsm.ReasonHolding, Member: holder.displayName()}
-	case a.Holder != c.Member.ID && (moving || first.Reason.Code == fsm.ReasonHolding):
+	case a.staysBehind(firstAddress, first) && isEligible(holder):
+		placement.Member = a.Holder
+		placement.Reason = fsm.Reason{Code: fsm.ReasonHolding, Member: holder.displayName()}
+	case a.Holder == c.Member.ID:
+		if moving && !a.Moving {
+			placement.Reason.Code = fsm.ReasonHolding // This address has arrived ahead of the first.
+		}
+	case moving || first.Reason.Code == fsm.ReasonHolding:
+		// The reason of the first address does not explain a move, so this address needs its own.
 		placement.Reason = fsm.Reason{Code: fsm.ReasonFollows, Member: c.displayName(), IP: first.IP}
-	case moving && !a.Moving:
-		placement.Reason.Code = fsm.ReasonHolding
 	}
 	return placement
+}
+
+// staysBehind reports whether a should stay at an eligible holder for now, instead of following the first address.
+func (a Address) staysBehind(firstAddress Address, first Placement) bool {
+	isFirstThere := firstAddress.Holder == first.Member
+	hasFirstArrived := isFirstThere && !firstAddress.Moving
+	firstMayBeRefused := len(firstAddress.Refused) > 0 && !hasFirstArrived
+	switch {
+	case firstMayBeRefused && !a.isRefusedForHolder():
+		// Perhaps a machine can have only one address. This address waits, so that it does not take the place of the first.
+		return true
+	case a.Holder == first.Member:
+		return false // This address is already where the first one belongs.
+	case first.Reason.Code.IsReachabilityFault():
+		// This address may be the reason why the first address moves. If it left earlier, that reason would be gone.
+		return true
+	case !isFirstThere || first.Reason.Code == fsm.ReasonMoving:
+		return false // In any other move, the addresses travel together.
+	}
+	// The first address has found no better member, but that is no reason to bring this one into a known fault.
+	return a.Reach.Standings[first.Member].Unreachable != ""
 }
 
 // placeAddress returns the Placement of one address, regardless of where the others go.
