@@ -18,18 +18,32 @@ const (
 // findGain returns what clients would gain at c, apart from the backends and the lowered priority in ignored. Two kinds of evidence
 // count alike: the comparison of the backends that clients miss, and the holder's own verdict that it has no working server.
 func (p *placer) findGain(holder, c Candidate, compared serviceComparison, ignored fsm.Failure) gain {
-	here, there := holder.reportedService(), c.reportedService()
-	isLowered := holder.isLoweredAgainst(c) && !ignored.Lowered
-	missesAll := compared.servedSize == 0 && slices.ContainsFunc(compared.lost, func(b fsm.Backend) bool { return !hasBackend(ignored, b.Name) })
+	there := c.reportedService()
 	switch {
 	case compared.ignoringFailure(ignored).isStandbyBetter():
 		return gains
-	case c.Report.HasNoServer() || (there != nil && (there.Dead || there.Lowered)):
+	case c.Report.HasNoServer():
 		return gainsNothing
-	case isLowered && (there == nil || wouldRelieve(here, there, compared)):
-		return gains
-	case missesAll && (there == nil || there.Overdue), p.answersBetter(holder, c) && !ignored.Starved:
-		return mightGain
+	case there != nil && (there.Dead || there.Lowered):
+		return gainsNothing // The weaker evidence below counts only for a standby that considers itself healthy.
+	}
+	if holder.isLoweredAgainst(c) && !ignored.Lowered {
+		if there == nil {
+			return gains // The standby reports no backends, so nothing contradicts the holder's verdict.
+		}
+		if wouldRelieve(holder.reportedService(), there, compared) {
+			return gains
+		}
+	}
+	if there == nil || there.Overdue {
+		// The standby's backends are unknown, so it is worth a try only if the holder serves nobody.
+		counts := func(b fsm.Backend) bool { return !hasBackend(ignored, b.Name) }
+		if compared.servedSize == 0 && slices.ContainsFunc(compared.lost, counts) {
+			return mightGain
+		}
+	}
+	if p.answersBetter(holder, c) && !ignored.Starved {
+		return mightGain // A balancer's own requests only suggest what its clients would get.
 	}
 	return gainsNothing
 }
