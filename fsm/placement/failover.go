@@ -29,17 +29,19 @@ func (p *placer) replaceHolder(a Address, holder Candidate, why fsm.Reason) Plac
 	stay := Placement{IP: a.IP, Member: a.Holder, Leave: true}
 	graceCode, delay := gracePeriod(holder, why.Code)
 	graceEnd := holder.since.Add(delay)
-	// A grace period is for a holder that clients reach. An open order shows that a former leader knew of a fault.
-	isReached := !a.Away && a.Reach.CutOff == "" && a.Reach.Suspected == ""
-	if graceEnd.After(p.now) && isReached && (a.Ordered == "" || graceCode != fsm.ReasonRestarting) {
+	if graceEnd.After(p.now) && a.allowsGrace(graceCode) {
 		stay.Reason = fsm.Reason{Code: graceCode, Holder: why.Member, Delay: delay}
-		stay.Until, stay.Next = graceEnd, graceEnd
+		stay.Until = graceEnd
+		stay.Next = graceEnd
 		return stay
 	}
-	// The standby of a pair is a majority by itself, also if it is the member that is cut off.
-	if why.Code == fsm.ReasonUnreachable && p.IsPair() && !holder.Comparison.MoveHelps() && !a.Away {
-		stay.Reason = fsm.Reason{Code: fsm.ReasonMayServe, Holder: why.Member}
-		return stay
+	if why.Code == fsm.ReasonUnreachable && p.IsPair() {
+		// The standby of a pair is a majority by itself even if it is the isolated member. So it needs evidence that a move
+		// helps, unless the address has already left the holder.
+		if !holder.Comparison.MoveHelps() && !a.Away {
+			stay.Reason = fsm.Reason{Code: fsm.ReasonMayServe, Holder: why.Member}
+			return stay
+		}
 	}
 	targets := p.rankTargets(a)
 	if c, ok := p.findStartingMember(holder, targets); ok {
@@ -55,17 +57,34 @@ func (p *placer) replaceHolder(a Address, holder Candidate, why fsm.Reason) Plac
 	best := p.chooseReplacement(a, holder, targets)
 	deadline := recoveryDeadline(a, holder, targets)
 	if why.Code == fsm.ReasonFault && deadline.After(p.now) {
+		// Whatever has brought down one balancer after another would probably follow the address again.
 		stay.Reason = fsm.Reason{Code: fsm.ReasonWaiting, Holder: why.Member, Flaps: len(a.Flaps)}
-		stay.Until, stay.Next = deadline, deadline
+		stay.Until = deadline
+		stay.Next = deadline
 		return stay
 	}
 	move := why
-	move.Code, move.Cause = fsm.ReasonIneligible, why.Code
-	move.Holder, move.Member = why.Member, best.displayName()
+	move.Code = fsm.ReasonIneligible
+	move.Cause = why.Code
+	move.Holder = why.Member
+	move.Member = best.displayName()
 	if why.Code == fsm.ReasonFault && holder.Report.OnlyHangs() {
-		move.Failure.Symptom = fsm.SymptomHang
+		move.Failure.Symptom = fsm.SymptomHang // An overload looks like a hang too, so the move is a trial.
 	}
 	return Placement{IP: a.IP, Member: best.Member.ID, Reason: move}
+}
+
+// allowsGrace reports whether a may wait at its holder during a grace period with this code.
+func (a Address) allowsGrace(code fsm.Code) bool {
+	switch {
+	case a.Away:
+		return false // The address has left already, so a wait would save no connection.
+	case a.Reach.CutOff != "" || a.Reach.Suspected != "":
+		return false // Clients may not be reaching the holder, and a wait would hide that second fault.
+	case code == fsm.ReasonRestarting:
+		return a.Ordered == "" // An open order shows that a former leader knew of a fault.
+	}
+	return true
 }
 
 // chooseReplacement returns the best of the targets. If the cloud has long refused that one, any other that might serve gets its turn.
