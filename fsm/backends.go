@@ -60,8 +60,8 @@ type Backend struct {
 	Weightless bool `json:"weightless,omitempty"`
 }
 
-// Service is what a balancer's HAProxy does for clients. It has only facts about that balancer: see JudgeService for what follows
-// from them. A Service is never changed after it was reported.
+// Service is what a balancer's HAProxy does for clients. It has only facts about that balancer: see placement.Verdict for what
+// follows from them. A Service is never changed after it was reported.
 type Service struct {
 	// Backends lists the clients' ports, all backends of the Demand, and some other backends that are busy or do not work.
 	Backends []Backend `json:"backends,omitempty"`
