@@ -26,7 +26,7 @@ func TestSetupDetours(t *testing.T) {
 	lb2.run("mkdir -p /etc/ufw; echo ENABLED=yes >/etc/ufw/ufw.conf")
 	lb2.nft("add table inet firewall; add chain inet firewall input { type filter hook input priority 0; }; add rule inet firewall input tcp dport 7400 drop")
 	const join = "buoy setup --yes --code-file code"
-	const closed = `the others cannot reach this machine on port 7400; open it in ufw with "sudo ufw allow 7400/tcp"`
+	const closed = `the others cannot reach this machine on port 7400; open it in ufw: "sudo ufw allow 7400/tcp"`
 	lb2.refuses(join, closed)
 	lb2.refuses("buoy join "+lb1.address, closed)
 	lb2.nft("delete table inet firewall")
