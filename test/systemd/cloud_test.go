@@ -60,6 +60,13 @@ func newNetwork(t *testing.T) {
 // newCloud makes such a network, with an account at DigitalOcean for three droplets.
 func newCloud(t *testing.T) *dotest.Server {
 	t.Helper()
+	cloud := newCloudWithoutMetadata(t)
+	serveMetadata(t, func(number int) http.Handler { return cloud.Metadata(firstDroplet + number) })
+	return cloud
+}
+
+func newCloudWithoutMetadata(t *testing.T) *dotest.Server {
+	t.Helper()
 	newNetwork(t)
 	cloud := dotest.New(dotest.Options{Latency: dotest.Fixed(100 * time.Millisecond)})
 	t.Cleanup(cloud.Close)
@@ -74,7 +81,6 @@ func newCloud(t *testing.T) *dotest.Server {
 		t.Fatal(err)
 	}
 	serve(t, router+":80", cloud.API())
-	serveMetadata(t, func(number int) http.Handler { return cloud.Metadata(firstDroplet + number) })
 	return cloud
 }
 

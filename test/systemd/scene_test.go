@@ -26,10 +26,16 @@ func onDigitalOcean(t *testing.T, latency time.Duration) (*scene, *dotest.Server
 }
 
 func (s *scene) bootOnDigitalOcean(latency time.Duration) *dotest.Server {
+	s.t.Helper()
+	cloud := newCloud(s.t)
+	cloud.SetLatency(dotest.Fixed(latency))
+	s.bootDroplets(cloud)
+	return cloud
+}
+
+func (s *scene) bootDroplets(cloud *dotest.Server) {
 	t := s.t
 	t.Helper()
-	cloud := newCloud(t)
-	cloud.SetLatency(dotest.Fixed(latency))
 	s.certificate, s.first, s.deliver = serveAPI(t, router, cloud.API()), apiToken, toDroplet(cloud)
 	s.renewToken = func() {
 		cloud.AddToken("next", nextToken, dotest.AssignScopes()...)
@@ -40,7 +46,6 @@ func (s *scene) bootOnDigitalOcean(latency time.Duration) *dotest.Server {
 	for _, m := range s.machines {
 		m.ip("address add " + anchor.String() + "/16 dev lo")
 	}
-	return cloud
 }
 
 // onHetzner boots three servers, which have to carry the address themselves.
