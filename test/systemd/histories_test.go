@@ -132,6 +132,9 @@ func beginHistory(t *testing.T, priorities ...int) *history {
 	h := &history{scene: newScene(t)}
 	h.pair = len(priorities) == 2
 	h.cloud = h.bootOnDigitalOcean(time.Second)
+	if h.pair {
+		routeReservedIP(t, h.cloud) // Otherwise the standby warns that it cannot reach the holder from outside.
+	}
 	h.setUp()
 	h.takesAdvice()
 	for i, m := range h.machines {
