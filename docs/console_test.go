@@ -112,7 +112,8 @@ var varying = []struct {
 	{regexp.MustCompile(`\b(\d+(\.\d+)? ?(h|m|s|ms|µs))+\b`), "DURATION"},
 	{regexp.MustCompile(`(term"?:?|process) \d+`), "$1 N"},
 	{regexp.MustCompile(`[\d.]+ GiB`), "SIZE"},
-	{regexp.MustCompile(`  +`), "  "}, // columns
+	{regexp.MustCompile(`(?m)^.*waiting for the last examinations\n`), ""}, // only on a slow machine
+	{regexp.MustCompile(`  +`), "  "},                                      // columns
 }
 
 // omitted is the line that stands for any number of others.
