@@ -190,7 +190,7 @@ func (in Installation) CheckBridge(p haproxycfg.Plan) (found []view.Finding) {
 		fact := fmt.Sprintf("not all other balancers can relay clients to %s: its haproxy.cfg lacks lines for the bridge", name)
 		found = append(found, in.newWarning(view.BridgeLines, fact, adviceRunSetup).WithRepair(view.RepairBridgeLines))
 	case len(p.Bridge.Strangers) > 0 && !awaitsPartner:
-		fact := fmt.Sprintf("haproxy.cfg on %s still accepts the PROXY protocol from %s, which is no balancer of this cluster", name, p.Bridge.Strangers[0])
+		fact := fmt.Sprintf("haproxy.cfg on %s still accepts the PROXY protocol from %s, which is not a balancer of this cluster", name, p.Bridge.Strangers[0])
 		found = append(found, in.newWarning(view.BridgeLines, fact, adviceRunSetup).WithRepair(view.RepairBridgeLines))
 	}
 	if in.BridgeInUse && keepsAddress && len(p.Rules) > 0 {
