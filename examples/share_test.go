@@ -23,6 +23,9 @@ func TestEveryConfigurationCanBeShared(t *testing.T) {
 			t.Errorf("%s: %v", path, got.Warnings)
 		}
 		got.Warnings, got.Source, got.Priority = member.Warnings, member.Source, member.Priority
+		if command := member.Provider.Command; command != nil {
+			command.Instance = member.Node.ID // The instance names one machine, so a new machine gets the default.
+		}
 		if !reflect.DeepEqual(got, member) {
 			t.Errorf("%s: got %+v\nfrom\n%s", path, got, text)
 		}
