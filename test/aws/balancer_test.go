@@ -46,12 +46,22 @@ type balancer struct {
 	dir      string
 	daemon   *api.Local
 	haproxy  *sandbox.Process
+	env      []string // further variables for buoy and the programs that it starts
 }
 
 // newBalancer returns lbN with this role. Its metadata service and its HAProxy run, and its daemon does not run yet. A lower
 // number has a higher priority.
 func newBalancer(a *account, number int, r role, secret string) *balancer {
-	t := a.t
+	a.t.Helper()
+	b := startMachine(a.t, number, secret)
+	b.instance = a.runInstance(b.address)
+	metadataURL := b.startMetadata(r, fmt.Sprintf("198.51.100.%d", number))
+	b.writeFile("buoy.yaml", fmt.Sprintf(buoyConfig, b.name, b.address, b.dir, 200-10*number, elasticIP, a.recorder.url, metadataURL, number))
+	return b
+}
+
+// startMachine returns lbN with its folder, its secret and a running HAProxy. It has no instance and no buoy.yaml yet.
+func startMachine(t *testing.T, number int, secret string) *balancer {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "buoy-") // t.TempDir is too long for the path of a socket.
 	must(t, err)
@@ -60,10 +70,7 @@ func newBalancer(a *account, number int, r role, secret string) *balancer {
 		t: t, name: fmt.Sprintf("lb%d", number), address: fmt.Sprintf("172.31.0.%d", 10+number), dir: dir,
 		daemon: api.NewLocal(filepath.Join(dir, "buoy.sock")),
 	}
-	b.instance = a.runInstance(b.address)
-	metadataURL := b.startMetadata(r, fmt.Sprintf("198.51.100.%d", number))
 	b.writeFile("secret", secret+"\n")
-	b.writeFile("buoy.yaml", fmt.Sprintf(buoyConfig, b.name, b.address, dir, 200-10*number, elasticIP, a.recorder.url, metadataURL, number))
 	b.writeFile("haproxy.cfg", haproxyfile.File{
 		Socket: filepath.Join(dir, "haproxy.sock"), MaxConnections: 200,
 		Site: haproxyfile.Site{Binds: []string{b.address + ":80"}, HasMonitor: true, Rules: []string{"http-request return status 200"}},
@@ -133,7 +140,15 @@ func (b *balancer) startDaemon() {
 
 func (b *balancer) newBuoyCommand(ctx context.Context, args ...string) *exec.Cmd {
 	b.t.Helper()
-	return newCommand(ctx, os.Getenv("BUOY_PROGRAM"), append([]string{"--config", filepath.Join(b.dir, "buoy.yaml")}, args...)...)
+	return b.newUserCommand(ctx, os.Getenv("BUOY_PROGRAM"), append([]string{"--config", filepath.Join(b.dir, "buoy.yaml")}, args...)...)
+}
+
+// newUserCommand returns a command that runs without root, as under buoy.service. As root, buoy would refuse a provider's
+// program unless root owned all folders above it.
+func (b *balancer) newUserCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := newCommand(ctx, "unshare", append([]string{"--map-user=1000", "--map-group=1000", program}, args...)...)
+	cmd.Env = append(cmd.Env, b.env...)
+	return cmd
 }
 
 // runBuoy runs a command of buoy on this balancer, and returns all that it prints and its exit code.
@@ -141,7 +156,12 @@ func (b *balancer) runBuoy(args ...string) (output string, code int) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.t.Context(), testutil.Patience)
 	defer cancel()
-	cmd := b.newBuoyCommand(ctx, args...)
+	return b.runCommand(b.newBuoyCommand(ctx, args...))
+}
+
+// runCommand runs cmd, and returns all that it prints and its exit code.
+func (b *balancer) runCommand(cmd *exec.Cmd) (output string, code int) {
+	b.t.Helper()
 	out, err := cmd.CombinedOutput()
 	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
 		must(b.t, err)

@@ -58,12 +58,18 @@ func (c *cluster) awaitStatus(what string, check func(view.Status) bool) {
 	})
 }
 
-// awaitHolder waits until the cluster has confirmed that b holds the address, and checks that moto agrees.
-func (c *cluster) awaitHolder(b *balancer) {
+// awaitClaim waits until the cluster has confirmed that b holds the address.
+func (c *cluster) awaitClaim(b *balancer) {
 	c.t.Helper()
 	c.awaitStatus(b.name+" to hold the address", func(s view.Status) bool {
 		return len(s.Addresses) == 1 && s.Addresses[0].Holder == b.name && s.Addresses[0].State == view.AddressClaimed
 	})
+}
+
+// awaitHolder waits until the cluster has confirmed that b holds the address, and checks that moto agrees.
+func (c *cluster) awaitHolder(b *balancer) {
+	c.t.Helper()
+	c.awaitClaim(b)
 	if holder := c.readHolder(); holder != b.instance {
 		c.t.Fatalf("moto has the address on %q, want %s (%s)", holder, b.instance, b.name)
 	}

@@ -8,4 +8,7 @@
 // The emulators prove the form of the requests, the signatures and the names of the rights. They have no delay, and a move
 // changes no machine's own public address: the fake in assigner/awstest has such faults. moto cannot limit a right in EC2 to
 // named resources, so the roles here have their rights for all resources.
+//
+// The recipe in examples/aws-private runs here too, with the real AWS CLI. corrected_moto.py corrects what moto gets wrong
+// about private addresses and routes.
 package aws

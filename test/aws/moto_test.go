@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,7 +56,9 @@ func startAccount(t *testing.T) *account {
 	t.Helper()
 	requireNamespace(t)
 	address := testutil.FreePort(t)
-	cmd := newCommand(context.Background(), os.Getenv("BUOY_MOTO"), "--host", address.Addr().String(), "--port", strconv.Itoa(int(address.Port())))
+	python := filepath.Join(filepath.Dir(os.Getenv("BUOY_MOTO")), "python")
+	cmd := newCommand(context.Background(), python, "test/aws/corrected_moto.py",
+		"--host", address.Addr().String(), "--port", strconv.Itoa(int(address.Port())))
 	startServer(t, "moto", address.String(), cmd)
 
 	// Until the check is on, moto takes any credentials.

@@ -34,7 +34,7 @@ func requireNamespace(t *testing.T) {
 			t.Fatalf("this network has the interface %s; run the test with: make aws", i.Name)
 		}
 	}
-	for _, command := range []string{"link set lo up", "address replace " + vpc + " dev lo"} {
+	for _, command := range []string{"link set lo up", "address replace " + vpc + " dev lo", "address replace " + routedIP + " dev lo"} {
 		if out, err := exec.CommandContext(t.Context(), "ip", strings.Fields(command)...).CombinedOutput(); err != nil {
 			t.Fatalf("ip %s: %v: %s", command, err, out)
 		}
