@@ -16,7 +16,7 @@ const (
 	overloadTime = 10 * time.Second
 	// minBusyShare is the share of a check's time for which HAProxy must have run to count as busy. Answering buoy takes less.
 	minBusyShare = 0.01
-	// unconnectedTime is how long the monitor URL may get no connection while the statistics socket answers. If a reload finds a
+	// unconnectedTime is how long the monitor URL may get no connection while HAProxy is alive. If a reload finds a
 	// port taken, HAProxy pauses its listeners for about 2 s, and then serves again.
 	unconnectedTime = 3 * time.Second
 	// pauseMemory is how long the output of the check mentions a hang from which the same process has recovered.
@@ -25,7 +25,7 @@ const (
 
 // lateness is what a check remembers of the answers that it has not got in time.
 type lateness struct {
-	unconnectedSince time.Time    // since when the statistics socket answers, and the monitor URL gets no connection
+	unconnectedSince time.Time    // since when HAProxy is alive, and the monitor URL gets no connection
 	lateSince        time.Time    // since when answers are late, or when the last patient request was answered
 	patient          *task[error] // the last request of askPatiently
 
@@ -46,7 +46,10 @@ func (h *HAProxy) excuseLateness(ctx context.Context, r Result, s socketResult, 
 	l := &h.late
 	isPaused := m.answer == refused || (m.answer != answered && h.hasShutFrontend(s.info))
 	// A firewall that is being reloaded drops new connections, even on lo.
-	if s.answer == answered && r.Cause == fsm.CauseDataPath && (isPaused || m.unconnected) {
+	isUnconnected := s.answer == answered && r.Cause == fsm.CauseDataPath && (isPaused || m.unconnected)
+	// HAProxy 3 pauses its statistics socket too. A hang looks different, because the kernel then still accepts connections.
+	isAllPaused := s.answer == silent && m.answer == refused
+	if isUnconnected || isAllPaused {
 		l.unconnectedSince = fsm.Earliest(l.unconnectedSince, start.at)
 		isForBridge := isPaused && h.LifeOnly // The bridge moves nothing, and so need not wait.
 		r.Inconclusive = time.Since(l.unconnectedSince) < unconnectedTime && !isForBridge
