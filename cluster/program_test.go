@@ -116,3 +116,26 @@ func TestAddressIsClaimedAgainWithItsReason(t *testing.T) {
 		})
 	}
 }
+
+// TestNewClusterFindsItsHolder: the members join before the first read has ended. Whichever of them has the address keeps it, and
+// they do not pass the leadership around meanwhile.
+func TestNewClusterFindsItsHolder(t *testing.T) {
+	names := []string{"lb1", "lb2", "lb3"}
+	for _, holder := range names {
+		t.Run(holder, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *world) {
+				w.local = true
+				w.cloud.holderTime.Store(int64(5 * time.Second))
+				for _, name := range names {
+					w.add(name, 100, nil)
+				}
+				w.cloud.moveTo(holder)
+				w.form("lb1", names...)
+				w.settles(holder, 20*time.Second)
+				if term := w.leader().replica.Raft.CurrentTerm(); term > 3 {
+					t.Errorf("term %d; want at most one handover", term)
+				}
+			})
+		})
+	}
+}

@@ -3,7 +3,6 @@ cluster: web
 node:
   id: lb1                            # CHANGE: the name of this machine
   listen: 10.0.1.11                  # CHANGE: its primary private address
-priority: 110                        # CHANGE: different on each balancer, such as 110, 105 and 100
 floating_ips: [10.0.1.100]           # CHANGE: a free address of the balancers' subnet
 provider:
   command:

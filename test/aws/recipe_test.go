@@ -85,7 +85,7 @@ func (r *recipe) writeConfig(b *balancer, priority int) {
 	must(r.t, err)
 	text := strings.NewReplacer(
 		"id: lb1", "data_dir: "+b.dir+"/data\n  id: "+b.name,
-		"priority: 110", fmt.Sprintf("priority: %d", priority),
+		"cluster: web", fmt.Sprintf("cluster: web\npriority: %d", priority),
 		"10.0.1.11", b.address,
 		"10.0.1.100", secondaryIP,
 		"vpc-0123456789abcdef0", r.network.id,
