@@ -22,6 +22,10 @@ type play struct {
 // playSettle is the judge's bound in plays: shorter than usual, to save time.
 const playSettle = 6 * time.Second
 
+// hungSettle is the bound in plays that leave a request unanswered. The daemon waits 8 s for the answer, even if the cloud has
+// recovered meanwhile.
+const hungSettle = 10 * time.Second
+
 // fast are timers with which an election is over before a ticket is.
 const fast = "{heartbeat: 150ms, election: 150ms, lease: 75ms}"
 
@@ -29,8 +33,8 @@ const fast = "{heartbeat: 150ms, election: 150ms, lease: 75ms}"
 const patient = "{heartbeat: 500ms, election: 500ms, lease: 250ms}"
 
 var plays = map[string]play{
-	"no-wait":              {func(o *Options) { o.Timing = fast }, killWithTicket(2, 0)},
-	"late-ticket":          {func(o *Options) { o.Equal, o.Timing = true, patient }, killWithTicket(strangers, 110*time.Millisecond)},
+	"no-wait":              {func(o *Options) { o.Timing, o.Settle = fast, hungSettle }, killWithTicket(2, 0)},
+	"late-ticket":          {func(o *Options) { o.Equal, o.Timing, o.Settle = true, patient, hungSettle }, killWithTicket(strangers, 110*time.Millisecond)},
 	"early-release":        {nil, nothing},
 	"wall-clock":           {func(o *Options) { o.Stepped = true }, waitByTheWall},
 	"no-write-guard":       {nil, slowConnection},
