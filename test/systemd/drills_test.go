@@ -54,6 +54,7 @@ func TestDrillPowerOff(t *testing.T) {
 func TestDrillPowerOffTwo(t *testing.T) {
 	s := beginLosses(t, false)
 	for round := range 2 {
+		time.Sleep(2 * view.SameFaultGap) // The history counts a fault that returns sooner as the same incident.
 		began := time.Now()
 		survivor, lost, _ := s.loseMajority()
 		s.watchStatus(round, func() bool {

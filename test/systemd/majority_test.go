@@ -26,9 +26,13 @@ func (m *machine) awaitFinding(text string) view.Finding {
 func (s *lossScene) loseMajority() (survivor *machine, lost []*machine, offered []string) {
 	s.t.Helper()
 	survivor, lost = s.pick(false)
+	// The holder goes last. Otherwise the other two might fail over between the two cuts.
 	for _, m := range lost {
-		m.cutPower()
+		if m != s.holder {
+			m.cutPower()
+		}
 	}
+	s.holder.cutPower()
 	return survivor, lost, survivor.awaitFinding("buoy recover").Commands
 }
 
