@@ -210,14 +210,14 @@ func TestE2EBackendsBesideThePreviousRelease(t *testing.T) {
 	s.begin("app", "api")
 	s.moves("this build leads, and loses a site", move{"lb1", "lb2", "could not serve backend api"}, s.servers["lb1 api"].Stop)
 	s.must(s.leads(t.Context(), "lb2"))
-	s.moves("the previous release leads, and loses another site", move{"lb2", "lb3", "its clients miss app"}, s.servers["lb2 app"].Stop)
+	s.moves("the previous release leads, and loses another site", move{"lb2", "lb3", "could not serve backend app"}, s.servers["lb2 app"].Stop)
 }
 
-// TestE2EOutdatedReleaseIsNamed: a member warns of a release that is older than the previous one, and says how to upgrade.
+// TestE2EOutdatedReleaseIsNamed: a member warns of a release of an earlier generation, and says how to upgrade.
 func TestE2EOutdatedReleaseIsNamed(t *testing.T) {
 	t.Parallel() // it mostly waits
 	older := filepath.Join(t.TempDir(), "buoy")
-	outdated := releases.All[len(releases.All)-2]
+	const outdated = "53f69bba" // the last release of generation 0
 	if err := releases.Build(t.Context(), "..", outdated, older); err != nil {
 		t.Fatal(err)
 	}

@@ -12,11 +12,15 @@ import (
 )
 
 // Newest is the release that users run, and the only one that may share a cluster with this build.
-const Newest = "a58a723a"
+const Newest = "3d78780b"
+
+// Recent has the releases whose exported Go names must keep working, the oldest first. .ci/apidiff reads this line and the
+// one of Newest.
+var Recent = []string{"a58a723a", Newest}
 
 // All has the commit of each release, the oldest first. Tests fail until a new entry has its data directory in
 // cluster/datadir/testdata.
-var All = []string{"8c10a5d", "384fc80", "9ea1f52", "18e01466", "53f69bba", Newest}
+var All = append([]string{"8c10a5d", "384fc80", "9ea1f52", "18e01466", "53f69bba"}, Recent...)
 
 // ErrNoHistory is returned where git does not have a release, as in a shallow clone.
 var ErrNoHistory = errors.New("the release is not in this repository's history")

@@ -17,7 +17,7 @@ const hookLog = "/var/lib/buoy/hooks.log"
 func TestMonthOfAPair(t *testing.T) {
 	s := newScene(t)
 	s.pair = true
-	older := buildNewestRelease(t)
+	older := buildRelease(t, releases.Newest)
 	routeReservedIP(t, s.bootOnDigitalOcean(time.Second))
 	s.setUp()
 	if strings.Contains(s.advice, "third") || !advice.MatchString(s.advice) {

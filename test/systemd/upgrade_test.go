@@ -5,6 +5,7 @@ package systemd
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -54,23 +55,23 @@ func (m *machine) hasRelease(release, name string) {
 	m.copy(packRelease(m.t, release, name))
 }
 
-// packRelease returns the path of a release's deb. The newest release has its own program. The older ones have today's program,
+// packRelease returns the path of a release's deb. The recent releases have their own programs. The older ones have today's program,
 // which need not be built again, and which understands today's README.
 func packRelease(t *testing.T, release, name string) string {
 	t.Helper()
 	program, deb := "bin/buoy", filepath.Join(t.TempDir(), name)
-	if release == releases.Newest {
-		program = buildNewestRelease(t)
+	if slices.Contains(releases.Recent, release) {
+		program = buildRelease(t, release)
 	}
 	run(t, "test/systemd/release", release, program, deb)
 	return deb
 }
 
-// buildNewestRelease returns the path of the newest release's program. The file has the name older.
-func buildNewestRelease(t *testing.T) string {
+// buildRelease returns the path of a release's program. The file has the name older.
+func buildRelease(t *testing.T, release string) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "older")
-	if err := releases.Build(t.Context(), ".", releases.Newest, program); err != nil {
+	if err := releases.Build(t.Context(), ".", release, program); err != nil {
 		t.Fatal(err)
 	}
 	return program
