@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/test/releases"
 )
 
 // hookLog has a line for each run of the hooks, such as BACKUP>MASTER. The first line after a stop has no former state.
