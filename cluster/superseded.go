@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -27,6 +28,14 @@ type recoverySearch struct {
 
 // isSuperseded reports whether this node has just found a recovered cluster, and so must move no address.
 func (l *loop) isSuperseded() bool { return time.Since(l.recovery.foundAt) < supersededLifetime }
+
+var errRecoveredWitness = errors.New("buoy recover has made this witness a cluster of its own")
+
+// isRecoveredWitness reports whether the member c is a witness that `buoy recover` has made a cluster of its own, and for which this
+// node does not give up its cluster.
+func (l *loop) isRecoveredWitness(c fsm.Contact) bool {
+	return c.Member.Role == fsm.RoleWitness && c.Recovery.By == c.ID && c.Supersedes(l.Contact()) && !l.Members.IsSupersededBy(c)
+}
 
 // searchForRecoveryIfDue starts a search if this node has been without a leader, or if something else moves an address. A
 // recovered node keeps searching while it is alone, because the operator may have recovered another member too.
