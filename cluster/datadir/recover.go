@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -53,9 +54,8 @@ func Recover(ctx context.Context, d *Dir, address string, probe Probe, mayRecove
 		}
 		name := NodeName(string(s.ID))
 		r.Former = append(r.Former, fmt.Sprintf("%s (%s)", name, s.Address))
-		if address, ok := probeMember(ctx, probe, s); ok {
-			return r, fsm.Refusef("%s answers at %s: bring the majority back instead or, "+
-				"if it is lost, stop the daemons of all other members first", name, address)
+		if err := checkIsSilent(ctx, probe, s, members); err != nil {
+			return r, err
 		}
 	}
 	if !isMember {
@@ -108,12 +108,21 @@ func (d *Dir) readMembers(c *raft.Config, transport raft.Transport) ([]raft.Serv
 	return stored.Servers, newest.State(), nil
 }
 
-// probeMember tries to reach the member. It returns the member's address, and whether the member has answered.
-func probeMember(ctx context.Context, probe Probe, member raft.Server) (address string, ok bool) {
+// checkIsSilent probes member, and returns a refusal if a node answers. That node need not be one of the known members.
+func checkIsSilent(ctx context.Context, probe Probe, member raft.Server, known []raft.Server) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := probe(ctx, string(member.ID), string(member.Address))
-	return cmp.Or(c.Member.Address, string(member.Address)), err == nil
+	if err != nil {
+		return nil //nolint:nilerr // A lost member does not answer.
+	}
+	id, address := cmp.Or(c.ID, string(member.ID)), cmp.Or(c.Member.Address, string(member.Address))
+	if slices.ContainsFunc(known, func(s raft.Server) bool { return string(s.ID) == id }) {
+		return fsm.Refusef("%s answers at %s: bring the majority back instead or, "+
+			"if it is lost, stop the daemons of all other members first", NodeName(id), address)
+	}
+	return fsm.Refusef("%s answers at %s, and this node's data is older than that member: move the data directory away, start buoy, "+
+		"and run `buoy join --replace %[2]s`. If that cluster has lost its majority, recover it there", NodeName(id), address)
 }
 
 func raiseTerm(d *Dir) error {

@@ -33,6 +33,11 @@ func TestRecoverAsksFormerMembers(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "lb2 answers at 10.0.0.9:7400") {
 		t.Errorf("with lb2 alive: %v", err)
 	}
+	successor := func(context.Context, string, string) (fsm.Contact, error) { return fsm.Contact{ID: "lb4-1"}, nil }
+	_, err = Recover(t.Context(), d, "10.0.0.1:7400", successor, func(fsm.State) error { return nil })
+	if err == nil || !strings.Contains(err.Error(), "lb4 answers at 10.0.0.9:7400, and this node's data is older") {
+		t.Errorf("with a newer member in the place of lb2: %v", err)
+	}
 	answer = errors.New("no answer")
 	r, err := Recover(t.Context(), d, "10.0.0.1:7400", probe, func(fsm.State) error { return nil })
 	if err != nil {
