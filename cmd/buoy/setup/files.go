@@ -1,12 +1,8 @@
 package setup
 
 import (
-	"context"
 	"os"
-	"os/exec"
-	"syscall"
 
-	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/internal/atomicfile"
 )
 
@@ -35,23 +31,6 @@ func (s *Setup) writeFiles(p *plan) error {
 func fileExists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
-}
-
-// canDaemonOpen reports whether the daemon's user may open a stats socket.
-func canDaemonOpen(path string) bool { return testAsDaemon("-w", path) }
-
-// canDaemonRead reports whether the daemon's user may read a file.
-func canDaemonRead(path string) bool { return testAsDaemon("-r", path) }
-
-// testAsDaemon reports whether test(1) with this flag succeeds for the daemon's user.
-func testAsDaemon(flag, path string) bool {
-	user, err := doctor.Credential(daemonUser)
-	if err != nil {
-		return false
-	}
-	test := exec.CommandContext(context.Background(), "test", flag, path) // It ends at once, so it needs no deadline.
-	test.SysProcAttr = &syscall.SysProcAttr{Credential: user}
-	return test.Run() == nil
 }
 
 // findSocketDir returns the folder for HAProxy's sockets: packages for RHEL create no /run/haproxy.
