@@ -288,14 +288,11 @@ func TestFirstFailureIsConfirmedAtOnce(t *testing.T) {
 	}
 }
 
-// sleeper starts a process under a name of its own.
+// sleeper starts an idle process under a name of its own. It is a copy of the shell, because the sleep of uutils does not work
+// under another name.
 func sleeper(t *testing.T, name string) *exec.Cmd {
 	t.Helper()
-	sleep, err := exec.LookPath("sleep")
-	if err != nil {
-		t.Fatal(err)
-	}
-	data, err := os.ReadFile(sleep)
+	data, err := os.ReadFile("/bin/sh")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -305,7 +302,10 @@ func sleeper(t *testing.T, name string) *exec.Cmd {
 	}
 	var cmd *exec.Cmd
 	testutil.Eventually(t, name+" has started", func() bool {
-		cmd = exec.Command(path, "300")
+		cmd = exec.Command(path, "-c", "read line")
+		if _, err := cmd.StdinPipe(); err != nil { // It stays open until Wait.
+			t.Fatal(err)
+		}
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		err := cmd.Start()
 		if err != nil && !errors.Is(err, syscall.ETXTBSY) { // busy: a fork elsewhere in this program has the file open
