@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -77,6 +76,9 @@ type Released struct{ Buoy }
 // Key is "released".
 func (Released) Key() string { return "released" }
 
+// releasedBridged is the last release with its bridge.
+type releasedBridged struct{ Bridged }
+
 // systemFor returns the contestant's best set-up against f.
 func (c contestant) systemFor(f Fault) System {
 	if c.system == Tuned && f.NeedsMonitor {
@@ -104,11 +106,8 @@ func benchFaults() []Fault {
 	return slices.Concat(main, minor, []Fault{twoLost})
 }
 
-// validate returns an error for a name or a number that does not exist.
+// validate returns an error for a name that does not exist.
 func (b Bench) validate() error {
-	if b.Trials < 1 {
-		return usagef("found %d samples; allowed: 1 or more", b.Trials)
-	}
 	for _, key := range b.Systems {
 		if !slices.ContainsFunc(contestants, func(c contestant) bool { return c.system.Key() == key }) {
 			return usagef("no system %q; allowed: buoy, tuned, quick-buoy, quick-tuned, floor, usual, released", key)
@@ -124,27 +123,14 @@ func (b Bench) validate() error {
 
 // Bench measures the systems under the faults, without a fault and at rest, and writes the report.
 func (l *Lab) Bench(ctx context.Context, b Bench) error {
-	if err := b.validate(); err != nil {
+	if b.Trials < 1 {
+		return usagef("found %d samples; allowed: 1 or more", b.Trials)
+	}
+	c, err := l.newContest(ctx, b)
+	if err != nil {
 		return err
 	}
-	c := &contest{lab: l, bench: b, chance: rand.New(rand.NewPCG(l.Seed, 0)), results: &report.Results{
-		Date: time.Now().UTC().Truncate(time.Second), Version: b.Version, Seed: l.Seed, Command: b.Command, Machine: machine(),
-	}}
-	for _, one := range contestants {
-		key, runsByDefault := one.system.Key(), len(b.Systems) == 0 && !one.optional
-		if slices.Contains(b.Systems, key) || runsByDefault {
-			c.contestants = append(c.contestants, one)
-			c.results.Systems = append(c.results.Systems, report.System{Key: key, Name: one.name, Note: one.note})
-		}
-	}
-	if slices.Contains(b.Systems, Released{}.Key()) {
-		var err error
-		c.released, err = l.BuildNewestRelease(ctx)
-		defer func() { _ = os.Remove(c.released) }()
-		if err != nil {
-			return err
-		}
-	}
+	defer c.close()
 	if err := c.run(ctx); err != nil {
 		return err
 	}

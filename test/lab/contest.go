@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"time"
 
@@ -19,6 +20,38 @@ type contest struct {
 	released    string // the program of the last release, if it takes part
 	results     *report.Results
 	chance      *rand.Rand
+}
+
+// newContest selects the contestants, and builds the last release if it takes part.
+func (l *Lab) newContest(ctx context.Context, b Bench) (*contest, error) {
+	if err := b.validate(); err != nil {
+		return nil, err
+	}
+	c := &contest{lab: l, bench: b, chance: rand.New(rand.NewPCG(l.Seed, 0)), results: &report.Results{
+		Date: time.Now().UTC().Truncate(time.Second), Version: b.Version, Seed: l.Seed, Command: b.Command, Machine: machine(),
+	}}
+	for _, one := range contestants {
+		key, runsByDefault := one.system.Key(), len(b.Systems) == 0 && !one.optional
+		if slices.Contains(b.Systems, key) || runsByDefault {
+			c.contestants = append(c.contestants, one)
+			c.results.Systems = append(c.results.Systems, report.System{Key: key, Name: one.name, Note: one.note})
+		}
+	}
+	if slices.Contains(b.Systems, Released{}.Key()) {
+		var err error
+		if c.released, err = l.BuildNewestRelease(ctx); err != nil {
+			c.close()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// close removes the program of the last release.
+func (c *contest) close() {
+	if c.released != "" {
+		_ = os.Remove(c.released)
+	}
 }
 
 // run measures each fault, and then the times without a fault.
@@ -40,9 +73,12 @@ func (c *contest) run(ctx context.Context) error {
 		if one.onlyFault != "" {
 			continue
 		}
-		if err := errors.Join(c.quiet(ctx, one), c.measureCosts(ctx, one)); err != nil {
+		if err := c.quiet(ctx, one); err != nil {
 			return fmt.Errorf("%s: %w", one.name, err)
 		}
+	}
+	if err := c.measureCosts(ctx); err != nil {
+		return err
 	}
 	return c.results.Save(c.bench.Results)
 }
@@ -83,6 +119,8 @@ func (c *contest) startWorld(ctx context.Context, s System) (w *World, err error
 		o.Binary = c.released
 	case Bridged:
 		o.Bridge = true
+	case releasedBridged:
+		o.Binary, o.Bridge = c.released, true
 	}
 	for range 3 { // A system that flaps may not even settle at its start.
 		w, err = NewWorld(ctx, o, s)

@@ -150,6 +150,5 @@ func (s *site) processorTime(b *lab.Balancer) time.Duration {
 	if !b.Daemon.Running() || (s.Bridge && !b.Bridge.Running()) {
 		s.check(fmt.Errorf("the daemon or the bridge of %s has ended", b.Name))
 	}
-	used, _ := b.ReadUsage()
-	return used
+	return b.ReadProcessorTime()
 }

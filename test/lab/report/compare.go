@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"time"
 )
 
 // The blocks with the figures.
@@ -45,14 +46,19 @@ func (s spread) median() string {
 	return ms(s.P50)
 }
 
-// costs has a row for each set-up at rest.
+// costs has a row for each set-up, and says when they were measured.
 func costs(r Results) []byte {
-	g := grid{head: []string{"At rest", "Watched", "Holder, % of a core", "Each standby", "Holder's memory"}, align: "lrrrr"}
+	g := grid{head: []string{"At rest", "Watched", "Holder, % of a core", "Each standby", "Holder's own memory", "Program files"}, align: "lrrrrr"}
 	for _, c := range r.Costs {
 		g.add(escape(c.System), seconds(c.Seconds*1000), fmt.Sprintf("%.2f", c.HolderPercent), fmt.Sprintf("%.2f", c.StandbyPercent),
-			fmt.Sprintf("%.0f MB", c.HolderMB))
+			fmt.Sprintf("%.0f MB", c.HolderMB), fmt.Sprintf("%.0f MB", c.HolderFilesMB))
 	}
-	return g.bytes()
+	b := bytes.NewBuffer(g.bytes())
+	if !r.CostsDate.IsZero() {
+		fmt.Fprintf(b, "\nMeasured on %s with buoy %s. `make costs` measures only this table.\n",
+			r.CostsDate.UTC().Format(time.DateOnly), escape(r.CostsVersion))
+	}
+	return b.Bytes()
 }
 
 // stages shows which part of a failover takes how long.

@@ -34,6 +34,9 @@ type Results struct {
 	Cells    []Cell   `json:"cells"`
 	Quiet    []Quiet  `json:"quiet"`
 	Costs    []Cost   `json:"costs"`
+	// CostsDate and CostsVersion say when and with which buoy the costs were measured, which can be done without the rest.
+	CostsDate    time.Time `json:"costs_date,omitzero"`
+	CostsVersion string    `json:"costs_version,omitempty"`
 	// Planned is buoy's alone: an operator of keepalived has no such commands.
 	Planned []Planned `json:"planned"`
 }
@@ -104,14 +107,16 @@ type Quiet struct {
 	LongestGapMS float64 `json:"longest_gap_ms"`
 }
 
-// Cost is what one set-up uses at rest.
+// Cost is what one set-up uses while there is no fault.
 type Cost struct {
 	System  string  `json:"system"` // in words
 	Seconds float64 `json:"seconds"`
-	// HolderPercent and StandbyPercent are shares of one core. HolderMB is resident memory.
+	// HolderPercent and StandbyPercent are shares of one core.
 	HolderPercent  float64 `json:"holder_percent"`
 	StandbyPercent float64 `json:"standby_percent"`
-	HolderMB       float64 `json:"holder_mb"`
+	// HolderMB is the resident memory of heaps and stacks, and HolderFilesMB that of programs and libraries. Shared pages count once.
+	HolderMB      float64 `json:"holder_mb"`
+	HolderFilesMB float64 `json:"holder_files_mb"`
 }
 
 // AddTrial adds t to the cell of a fault and a system.
