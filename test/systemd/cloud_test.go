@@ -101,7 +101,8 @@ func serveMetadata(t *testing.T, service func(number int) http.Handler) {
 	}))
 }
 
-func serve(t *testing.T, address string, h http.Handler) {
+// serve serves h at an address until stop is called, or the test ends.
+func serve(t *testing.T, address string, h http.Handler) (stop func()) {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", address)
 	if err != nil {
@@ -112,4 +113,5 @@ func serve(t *testing.T, address string, h http.Handler) {
 	s.Listener = l
 	s.Start()
 	t.Cleanup(s.Close)
+	return s.Close
 }

@@ -23,51 +23,42 @@ import (
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-const (
-	failoverCloud   = 3 * time.Second // how long the cloud takes to move the address
-	failoverSamples = 5               // of each fault and system
-)
-
 // failoverScene is three machines from `buoy setup`, on which the systems take turns.
 type failoverScene struct {
 	*scene
 	cloud *dotest.Server
 }
 
-// failoverSystem is a column of the table. start starts it on machines whose services are all stopped, and waits until it is at rest.
+// failoverTable says what a table of the benchmarks measures.
+type failoverTable struct {
+	command string        // that measures it
+	cloud   time.Duration // how long the cloud takes to move the address
+	samples int           // of each fault and system
+	systems []failoverSystem
+	faults  []failoverFault
+}
+
+// failoverSystem is a column of a table. start starts it on machines whose services are all stopped, and waits until it is at rest.
 type failoverSystem struct {
 	name  string
 	start func(*failoverScene)
 }
 
-var failoverSystems = []failoverSystem{
-	{"buoy with the bridge", func(s *failoverScene) { s.startBuoy(true) }},
-	{"buoy", func(s *failoverScene) { s.startBuoy(false) }},
-	{"keepalived, well tuned", (*failoverScene).startKeepalived},
-}
-
-// failoverFault is a row of the table. A fault without an end is one that systemd repairs.
+// failoverFault is a row of a table. A fault without an end is one that systemd repairs.
 type failoverFault struct {
 	name       string
 	begin, end func(*machine)
-}
-
-var failoverFaults = []failoverFault{
-	{name: "HAProxy crashes, and systemd restarts it", begin: signalWorker(unix.SIGKILL)},
-	{name: "HAProxy hangs", begin: signalWorker(unix.SIGSTOP), end: signalWorker(unix.SIGCONT)},
-	{
-		name:  "the machine is lost",
-		begin: func(m *machine) { run(m.t, "ip", "link", "set", m.name, "nomaster") },
-		end:   func(m *machine) { run(m.t, "ip", "link", "set", m.name, "master", "vpc") },
-	},
+	// limits has the longest outage that each system may have. Systems beyond its end have no limit.
+	limits []time.Duration
 }
 
 func signalWorker(signal unix.Signal) func(*machine) {
 	return func(m *machine) { m.must(unix.Kill(m.haproxy("--newest"), signal)) }
 }
 
-// TestFiguresOfFailovers writes into the README and the benchmarks how long clients get no answer when the holder fails.
-func TestFiguresOfFailovers(t *testing.T) {
+// beginFailoverFigures returns figures that say only when and where they are measured.
+func beginFailoverFigures(t *testing.T) report.Failovers {
+	t.Helper()
 	version := os.Getenv("BUOY_FAILOVERS")
 	if version == "" {
 		t.Skip("run it with: make failovers")
@@ -76,32 +67,48 @@ func TestFiguresOfFailovers(t *testing.T) {
 	if _, err := fmt.Sscan(string(read(t, "/proc/loadavg")), &figures.Machine.Load1); err != nil {
 		t.Fatal(err)
 	}
-	for _, system := range failoverSystems {
+	return figures
+}
+
+// measureTable lets the systems suffer each fault in turn, and adds the samples to figures. A sample over its limit fails the test,
+// but is added too.
+func (s *failoverScene) measureTable(figures *report.Failovers, table failoverTable) {
+	s.t.Helper()
+	figures.Command = table.command
+	for _, system := range table.systems {
 		figures.Systems = append(figures.Systems, system.name)
 	}
-	s := installFailoverSystems(t)
-	for _, fault := range failoverFaults {
-		row := report.OutageRow{Fault: fault.name, Cloud: failoverCloud, Systems: make([][]report.Trial, len(failoverSystems))}
-		for range failoverSamples {
-			for i, system := range failoverSystems {
+	for _, fault := range table.faults {
+		row := report.OutageRow{Fault: fault.name, Cloud: table.cloud, Systems: make([][]report.Trial, len(table.systems))}
+		for range table.samples {
+			for i, system := range table.systems {
 				s.reset()
 				system.start(s)
-				sample := s.suffer(fault)
-				t.Logf("%s; %s: %.0f ms without an answer, %d moves", fault.name, system.name, *sample.Outage, sample.Moves)
+				sample := s.suffer(fault, table.cloud)
+				s.t.Logf("%s; %s: %.0f ms without an answer, %d moves", fault.name, system.name, *sample.Outage, sample.Moves)
+				if i < len(fault.limits) && *sample.Outage > float64(fault.limits[i].Milliseconds()) {
+					s.t.Errorf("want at most %v. The log of lb2:\n%s", fault.limits[i], s.machines[1].try(daemonLog))
+				}
 				row.Systems[i] = append(row.Systems[i], sample)
 			}
 		}
 		figures.Rows = append(figures.Rows, row)
 	}
-	publish(t, "README.md", "failovers", figures.Headline())
-	publish(t, "docs/benchmarks.md", "failovers", figures.Markdown())
 }
 
-// installFailoverSystems sets the machines up. The folders plain and bridged keep the files from before and after `buoy setup --bridge`.
-func installFailoverSystems(t *testing.T) *failoverScene {
+// daemonLog prints the end of the daemon's log.
+const daemonLog = "journalctl --no-pager --unit buoy --lines 30 --output short-precise"
+
+// keepFiles copies the configuration of each machine into a folder, from which a sample restores it.
+func (s *failoverScene) keepFiles(folder string) {
+	each(s.machines, fmt.Sprintf("mkdir -p %[1]s; cp -p /etc/haproxy/haproxy.cfg /etc/buoy/buoy.yaml %[1]s/", folder))
+}
+
+// installFailoverSystems boots the machines, and sets up buoy and keepalived. The folder plain keeps the files from `buoy setup`.
+func installFailoverSystems(empty *scene) *failoverScene {
+	t := empty.t
 	t.Helper()
-	const keepFiles = "mkdir %[1]s; cp -p /etc/haproxy/haproxy.cfg /etc/buoy/buoy.yaml %[1]s/"
-	s := &failoverScene{scene: newScene(t)}
+	s := &failoverScene{scene: empty}
 	s.cloud = s.bootOnDigitalOcean(0)
 	routeReservedIP(t, s.cloud)
 	run(t, "sh", "-c", "echo 1024 9999 >/proc/sys/net/ipv4/ip_local_port_range") // The lab's client has the higher ports.
@@ -113,9 +120,7 @@ func installFailoverSystems(t *testing.T) *failoverScene {
 		return "route replace " + at + " via " + via
 	})
 	s.setUp()
-	each(s.machines, fmt.Sprintf(keepFiles, "plain"))
-	s.takesAdvice()
-	each(s.machines, fmt.Sprintf(keepFiles, "bridged"))
+	s.keepFiles("plain")
 	for i, m := range s.machines {
 		m.installTunedKeepalived(i)
 	}
@@ -126,6 +131,7 @@ func installFailoverSystems(t *testing.T) *failoverScene {
 func (s *failoverScene) reset() {
 	s.t.Helper()
 	s.cloud.SetLatency(dotest.Fixed(0))
+	s.setFsyncDelay(0)
 	each(s.machines, "systemctl stop keepalived buoy buoy-bridge; systemctl stop haproxy; systemctl reset-failed; rm -rf /var/lib/buoy/*")
 	testutil.Eventually(s.t, "the cloud has put the address on lb1", func() bool {
 		_ = s.cloud.Steal(floatingIP, firstDroplet+1) // It is refused if lb1 has the address, or another move has not ended.
@@ -152,11 +158,11 @@ func (s *failoverScene) startBuoy(bridged bool) {
 }
 
 // suffer causes a fault on lb1, and returns what a client has noticed of it.
-func (s *failoverScene) suffer(fault failoverFault) report.Trial {
+func (s *failoverScene) suffer(fault failoverFault, cloudTime time.Duration) report.Trial {
 	s.t.Helper()
 	lb1 := s.machines[0]
 	s.served(lb1.name)
-	s.cloud.SetLatency(dotest.Fixed(failoverCloud))
+	s.cloud.SetLatency(dotest.Fixed(cloudTime))
 	ctx, stop := context.WithCancel(s.t.Context())
 	defer stop()
 	var sample report.Trial
@@ -165,10 +171,10 @@ func (s *failoverScene) suffer(fault failoverFault) report.Trial {
 	at, _ := s.deliver()
 	watchers.Go(func() { sample.Outage = lab.MeasureOutage(ctx, at+":80") })
 	watchers.Go(func() { sample.Moves = s.countMoves(ctx) })
-	time.Sleep(2*time.Second + rand.N(time.Second)) // The fault must not always meet the checks at the same point.
+	time.Sleep(2*time.Second + rand.N(2*time.Second)) // The fault must not always meet the checks at the same point.
 	fault.begin(lb1)
 	if fault.end == nil {
-		time.Sleep(failoverCloud + 2*time.Second) // for a move that is not needed
+		time.Sleep(cloudTime + 2*time.Second) // for a move that is not needed
 		s.served("lb1", "lb2", "lb3")
 	} else {
 		testutil.Eventually(s.t, "the address has left lb1", func() bool { return s.cloud.Holder(floatingIP) != firstDroplet+1 })
@@ -217,13 +223,13 @@ func (m *machine) installTunedKeepalived(index int) {
 	m.write("/usr/local/bin/assign", fmt.Sprintf("#!/bin/sh\nexec /usr/local/bin/assign-ip %v %d\n", floatingIP, firstDroplet+index+1))
 	m.write("/usr/local/bin/assign-ip", assignIP)
 	m.write("/root/do-token", token+"\n")
-	m.run("chmod 755 /usr/local/bin/*")
+	m.run("chmod 755 /usr/local/bin/*; systemctl disable keepalived") // It must not start beside buoy after a power cut.
 }
 
-// startKeepalived starts lb1 first, so that no backup asks the cloud.
-func (s *failoverScene) startKeepalived() {
+// startKeepalived uses the haproxy.cfg from a folder. It starts lb1 first, so that no backup asks the cloud.
+func (s *failoverScene) startKeepalived(folder string) {
 	s.t.Helper()
-	const start = "cp -p plain/haproxy.cfg /etc/haproxy/; systemctl start haproxy; systemctl start keepalived"
+	start := "cp -p " + folder + "/haproxy.cfg /etc/haproxy/; systemctl start haproxy; systemctl start keepalived"
 	const state = `journalctl --output cat _SYSTEMD_INVOCATION_ID=$(systemctl show --property InvocationID --value keepalived) | grep STATE | tail -n 1`
 	lb1, backups := s.machines[0], s.machines[1:]
 	lb1.run(start)
