@@ -76,9 +76,6 @@ type Released struct{ Buoy }
 // Key is "released".
 func (Released) Key() string { return "released" }
 
-// releasedBridged is the last release with its bridge.
-type releasedBridged struct{ Bridged }
-
 // systemFor returns the contestant's best set-up against f.
 func (c contestant) systemFor(f Fault) System {
 	if c.system == Tuned && f.NeedsMonitor {

@@ -21,8 +21,8 @@ const (
 	clientsPerSecond = 10
 )
 
-// Costs measures only the table of costs, for b.Quiet in each row. Unless b selects systems, it then replaces that table in the
-// results and the report of an earlier benchmark.
+// Costs measures only the table of costs, for b.Quiet in each row. It replaces that table in the results and the report of an
+// earlier benchmark.
 func (l *Lab) Costs(ctx context.Context, b Bench) error {
 	if b.Quiet <= 0 {
 		return usagef("found %v to watch; allowed: more than 0", b.Quiet)
@@ -32,12 +32,12 @@ func (l *Lab) Costs(ctx context.Context, b Bench) error {
 		return err
 	}
 	defer c.close()
-	if err := c.measureCosts(ctx); err != nil || len(b.Systems) > 0 {
-		return err
-	}
 	file := filepath.Join(b.Docs, "results.json")
 	earlier, err := report.Load(file)
 	if err != nil {
+		return err
+	}
+	if err := c.measureCosts(ctx); err != nil {
 		return err
 	}
 	earlier.Costs, earlier.CostsDate, earlier.CostsVersion = c.results.Costs, c.results.CostsDate, c.results.CostsVersion
@@ -60,8 +60,6 @@ func (c *contest) measureCosts(ctx context.Context) error {
 		switch one.system {
 		case Buoy{}:
 			setups = append(setups, contestant{system: Bridged{}, name: one.name + " with the bridge"})
-		case Released{}:
-			setups = append(setups, contestant{system: releasedBridged{}, name: one.name + " with the bridge"})
 		case Tuned:
 			setups = append(setups, contestant{system: Tuned.withMonitor(), name: one.name + " with the script"})
 		}

@@ -119,8 +119,6 @@ func (c *contest) startWorld(ctx context.Context, s System) (w *World, err error
 		o.Binary = c.released
 	case Bridged:
 		o.Bridge = true
-	case releasedBridged:
-		o.Binary, o.Bridge = c.released, true
 	}
 	for range 3 { // A system that flaps may not even settle at its start.
 		w, err = NewWorld(ctx, o, s)

@@ -55,14 +55,12 @@ func costsCommand(f *flags) *cobra.Command {
 	b := lab.Bench{}
 	c := &cobra.Command{
 		Use: "costs", Short: "Measure only the benchmark's table of costs, and replace it in the report", Args: cobra.NoArgs,
-		Example: "  buoy-lab costs --systems buoy,released",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Costs(ctx, b) })
 		},
 	}
 	c.Flags().StringVar(&b.Docs, "docs", "docs", "folder of benchmarks.md and results.json")
 	c.Flags().StringVar(&b.Version, "buoy-version", "", "what to call the daemon under test")
-	c.Flags().StringSliceVar(&b.Systems, "systems", nil, "only print the costs of these of buoy, tuned, usual, released")
 	c.Flags().DurationVar(&b.Quiet, "quiet", 20*time.Second, "how long to watch for each row")
 	return c
 }
