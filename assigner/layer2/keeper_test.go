@@ -31,7 +31,7 @@ func TestStopWaits(t *testing.T) {
 
 func TestScheduleOfAnnouncements(t *testing.T) {
 	k := &keeper{seriesStart: 100 * time.Second}
-	for _, want := range []int{0, 1, 2, 5, 65, 125, 185} {
+	for _, want := range []int{0, 1, 2, 5, 10, 20, 40, 100, 160} {
 		if got := int((k.nextAnnouncement() - k.seriesStart) / time.Second); got != want {
 			t.Errorf("announcement %d at %d s, want %d", k.announced, got, want)
 		}
