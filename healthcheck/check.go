@@ -66,7 +66,7 @@ type Result struct {
 	// NoServer says that the balancer has servers, and that none has passed its latest check.
 	NoServer bool
 
-	// Missing names the first of the backends that have had no working server for SoftDelay. MissingTotal counts them all.
+	// Missing names the first of the backends that have had no working server for some seconds. MissingTotal counts them all.
 	Missing      []string
 	MissingTotal int
 

@@ -16,7 +16,8 @@
 // some backends: the backends that clients use are always included, and the others take turns. A small configuration is read
 // completely once a second.
 //
-// A few backends are read each second out of turn: those that clients have begun to miss, and those that are new in the demand.
+// In a large configuration, a few backends are read each second out of turn: those that clients have begun to miss, and those that
+// are new in the demand. In a small one, a backend whose servers have begun to fail their checks is read five times a second.
 //
 // All balancers read the backends in use equally often, and a backend is broken only after that interval. So when the holder
 // calls a backend broken, each standby has read that backend since the failure began.

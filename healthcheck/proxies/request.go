@@ -18,9 +18,11 @@ const (
 )
 
 const (
-	// Interval is the shortest time between two readings. It is a little under a second, so that a check which runs five
+	// Interval is the shortest time between two regular readings. It is a little under a second, so that a check which runs five
 	// times a second reads every fifth time.
 	Interval = 950 * time.Millisecond
+	// quickInterval applies instead to backends that are about to break. Such a check then reads them every time.
+	quickInterval = 150 * time.Millisecond
 	// maxCPUShare is the part of one core that HAProxy may spend on the table, of which the overview may take
 	// maxOverviewShare. Together with the other queries of the health check, the load stays below 1 %.
 	maxCPUShare      = 0.005
@@ -73,7 +75,9 @@ func (h *History) NextRequest(pid int, demand fsm.Demand, now time.Time) (r Requ
 	switch {
 	case r.Details:
 		chosen = h.selectBackendsToRead(demand, now)
-	case h.detailsInterval() > 2*Interval && now.Sub(h.anyDetailsAt) >= Interval:
+	case h.detailsInterval() <= 2*Interval:
+		chosen = h.selectBreakingBackends(now)
+	case now.Sub(h.anyDetailsAt) >= Interval:
 		chosen = h.selectUrgentBackends(demand)
 	}
 	for _, b := range chosen {
@@ -89,6 +93,22 @@ func (h *History) overviewInterval() time.Duration {
 // detailsInterval returns the time between two readings of the backends in use.
 func (h *History) detailsInterval() time.Duration {
 	return intervalForCost(h.detailsCost, maxCPUShare-h.estimateOverviewCost().Seconds()/h.overviewInterval().Seconds())
+}
+
+// selectBreakingBackends returns the backends that are about to break, if it is time to read them again. Without these readings,
+// an outage would be found up to a second late, and the clients would wait that much longer.
+func (h *History) selectBreakingBackends(now time.Time) (breaking []*backendHistory) {
+	var cost time.Duration
+	for _, b := range h.backends {
+		if b.isAboutToBreak(now) && !b.internal {
+			breaking = append(breaking, b)
+			cost += h.estimateDetailsCost(b)
+		}
+	}
+	if now.Sub(h.anyDetailsAt) < max(quickInterval, time.Duration(float64(cost)/maxCPUShare)) {
+		return nil
+	}
+	return breaking
 }
 
 // selectUrgentBackends returns the backends that a move may be waiting for: those that clients miss and that do not count as broken

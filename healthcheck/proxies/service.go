@@ -89,8 +89,8 @@ func (b *backendHistory) isLongDown() bool {
 	return b.line.down && time.Duration(b.line.unchanged)*time.Second > fsm.BrokenAfter
 }
 
-// Missing returns the names of the backends that have had no working regular server for fsm.BrokenAfter, in order. A backend
-// without servers is there to refuse clients, and is not among them.
+// Missing returns the names of the backends that have been without a working regular server for some seconds, in order. A
+// backend without servers is there to refuse clients, and is not among them.
 func (h *History) Missing() []string {
 	var names []string
 	for _, b := range h.backends {

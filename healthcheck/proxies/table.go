@@ -64,6 +64,7 @@ type serverGroup struct {
 	passed  bool // a server can be used, and has passed its latest check or has no check
 	proven  bool // a server has passed its latest check
 	rising  bool // a server is down, but has passed its latest check
+	fall    int  // the highest `fall` of the servers that are up and fail their checks; HAProxy shows it as in "UP 2/3"
 
 	weightless       int  // servers that are up, and have the weight 0
 	weightlessPassed bool // one of them has passed its latest check, or has no check
@@ -169,6 +170,11 @@ func (g *serverGroup) addServer(c *columns) {
 	g.passed = g.passed || proven || (usable && unchecked)
 	g.proven = g.proven || proven
 	g.rising = g.rising || (bytes.HasPrefix(status, []byte("DOWN ")) && c.containsText(colStatus, "/"))
+
+	if _, fall, isFailing := bytes.Cut(status, []byte("/")); up && isFailing {
+		n, _ := strconv.Atoi(string(fall))
+		g.fall = max(g.fall, n)
+	}
 
 	g.observed += c.parseNumber(colObserved)
 	g.answers5xx += c.parseNumber(colAnswers5xx)
