@@ -49,7 +49,14 @@ type sites struct {
 // newSites starts the HAProxies of a new world. more is added to each haproxy.cfg.
 func newSites(t *testing.T, priorities []int, more string) *sites {
 	t.Helper()
-	s := &sites{story: newStory(t, priorities, true), servers: map[string]*sandbox.Server{}}
+	return addSites(newStory(t, priorities, true), more)
+}
+
+// addSites starts the HAProxies in the world of a story that has not begun.
+func addSites(base *story, more string) *sites {
+	t := base.T
+	t.Helper()
+	s := &sites{story: base, servers: map[string]*sandbox.Server{}}
 	s.spare, s.second = s.newServer(), strconv.Itoa(int(testutil.FreePort(t).Port()))
 	_, first, _ := net.SplitHostPort(strings.Trim(strings.TrimPrefix(s.w.URL, "http://"), "/"))
 	for _, n := range s.w.Nodes() {
