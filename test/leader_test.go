@@ -33,6 +33,8 @@ type member struct {
 	peers *api.Peers
 	stop  context.CancelFunc
 	done  chan error
+	// gone has the IDs of the members whose last stream to this member has ended.
+	gone sync.Map
 }
 
 // blind answers the questions that nobody asks here.
@@ -67,7 +69,10 @@ func newMember(t *testing.T, secrets peernet.Secrets, name string, priority int,
 	})
 	must(err)
 	m.port.AllowRaft(m.node.Members.AllowsRequests)
-	m.port.OnLastStreamClosed(m.node.PeerGone)
+	m.port.OnLastStreamClosed(func(id string) {
+		m.gone.Store(id, true)
+		m.node.PeerGone(id)
+	})
 	caller := func(ctx context.Context) (string, bool) {
 		id, ok := peernet.PeerIDFromContext(ctx)
 		return id, ok && m.node.Members.AllowsRequests(id)
@@ -104,6 +109,18 @@ func (m *member) close() {
 func (m *member) cut() {
 	m.relay.reject()
 	_ = m.port.Close()
+}
+
+// setRaftTimers sets for how long raft waits for a leader before it starts an election by itself.
+func setRaftTimers(t *testing.T, members []*member, timeout time.Duration) {
+	t.Helper()
+	for _, m := range members {
+		c := m.node.Members.Raft.ReloadableConfig()
+		c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
+		if err := m.node.Members.Raft.ReloadConfig(c); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 var termOf = regexp.MustCompile(` term=\d+`)
@@ -196,16 +213,17 @@ func trio(t *testing.T) ([]*member, *eventLog) {
 // settled waits until lb1 leads, and both others follow it with steady links.
 func settled(t *testing.T, all []*member) {
 	t.Helper()
-	testutil.Eventually(t, "lb1 to lead and be followed", func() bool {
-		for _, m := range all {
-			s := m.node.Status()
-			if s.LeaderID != all[0].node.Status().Node.ID {
-				return false
-			}
-		}
-		return leads(all[0])
-	})
+	testutil.Eventually(t, "lb1 to lead and be followed", func() bool { return allFollowFirst(all) })
 	time.Sleep(time.Second) // a few dozen heartbeats
+}
+
+func allFollowFirst(all []*member) bool {
+	for _, m := range all {
+		if m.node.Status().LeaderID != all[0].node.Status().Node.ID {
+			return false
+		}
+	}
+	return leads(all[0])
 }
 
 func leads(m *member) bool { return m.node.Status().Raft.State == "Leader" }
@@ -262,12 +280,38 @@ func TestE2EALiveLeaderIsNotUnseated(t *testing.T) {
 		}
 	}
 	settled(t, all)
-	stood := log.count("standing for election")
-	all[0].cut()
-	began := time.Now()
-	testutil.Eventually(t, "another to lead", func() bool { return leads(all[1]) || leads(all[2]) })
-	t.Logf("after the leader's death another led within %v", time.Since(began))
-	if log.count("standing for election") == stood {
-		t.Error("nobody stood when the leader had died: the way was closed, and the test showed nothing")
+	wantCampaignAfterDeath(t, all, log)
+}
+
+// wantCampaignAfterDeath ends the leader, and expects that a follower stands against it. Otherwise the test has shown nothing.
+//
+// On a busy machine, the followers' probes may time out, and raft's own timers would then elect a leader first. So those timers are
+// suspended, and a follower that has seen the leader's streams end is reminded of that until one has stood.
+func wantCampaignAfterDeath(t *testing.T, all []*member, log *eventLog) {
+	t.Helper()
+	leaderID, followers := all[0].node.Status().Node.ID, all[1:]
+	stood := 0
+	testutil.Eventually(t, "lb1 to lead while raft's timers are suspended", func() bool {
+		stood = log.count("standing for election")
+		setRaftTimers(t, followers, time.Hour)
+		if allFollowFirst(all) {
+			return true
+		}
+		setRaftTimers(t, followers, wan.Heartbeat)
+		return false
+	})
+	for _, m := range followers {
+		m.gone.Clear()
 	}
+	all[0].cut()
+	testutil.Eventually(t, "a follower to stand against the dead leader", func() bool {
+		for _, m := range followers {
+			if _, isGone := m.gone.Load(leaderID); isGone {
+				m.node.PeerGone(leaderID)
+			}
+		}
+		return log.count("standing for election") > stood
+	})
+	setRaftTimers(t, followers, wan.Heartbeat)
+	testutil.Eventually(t, "another to lead", func() bool { return leads(all[1]) || leads(all[2]) })
 }
