@@ -43,6 +43,14 @@ var witnessRecoveries = []history{
 		}
 		wantMembers(s, 3)
 	}},
+	{"the leader is lost just after a witness is recovered", withWitness, func(s *site) {
+		recoverByMistake(s.lb(3)) // At rest, the log has no newer entry yet.
+		s.lb(1).powerOff()
+		s.run(time.Minute)
+		s.lb(1).startDaemon()
+		s.wantServed(20 * time.Second)
+		wantMembers(s, 3)
+	}},
 	{"the balancers return one by one beside a recovered witness", withWitness, func(s *site) {
 		recoverByMistake(s.lb(3))
 		s.run(time.Minute)
