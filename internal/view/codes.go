@@ -77,6 +77,7 @@ const (
 	AddressMissing Code = "address_missing" // it lacks the local address at which the clients of Address arrive
 	UnitDisabled   Code = "unit_disabled"   // its next boot would not start a unit that runs now
 	Disk           Code = "disk"            // its disk is full
+	SlowDisk       Code = "slow_disk"       // its disk is slow
 	Clock          Code = "clock"           // its clock is wrong
 	DNS            Code = "dns"             // it resolves no names
 )

@@ -124,6 +124,7 @@ var Meanings = map[Code]Meaning{
 	BridgeRules:         {Health: HealthWarning, Harm: NextFault, Doctor: DoctorWarns, Alert: bridgeAlert},
 	BridgeStopped:       {Health: HealthWarning, Harm: NextFault, Doctor: DoctorWarns, Alert: bridgeAlert},
 	BridgeBlocked:       {Health: HealthWarning, Harm: NextFault, Alert: bridgeAlert, HiddenBy: []Code{PubliclyUnreachable, ClientsCutOff}},
+	SlowDisk:            {Health: HealthWarning, Harm: NextFault, Doctor: DoctorWarns},
 	TooFewMembers:       {Health: HealthWarning, Harm: NextFault},
 	NoSpare:             {Health: HealthWarning, Harm: NextFault},
 	HolderVotes:         {Health: HealthWarning, Harm: NextFault},

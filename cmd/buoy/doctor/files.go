@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
@@ -57,7 +58,8 @@ func (d *doctor) examineSecret(context.Context) []Finding {
 	return []Finding{newOK(check, "%s", path)}
 }
 
-// examineDataDir examines whether the daemon may write to its data directory, and whether there is enough space.
+// examineDataDir examines whether the daemon may write to its data directory, whether there is enough space, and whether the disk
+// is slow.
 func (d *doctor) examineDataDir(context.Context) []Finding {
 	const check = "data"
 	dir := d.Config.Node.DataDir
@@ -70,9 +72,13 @@ func (d *doctor) examineDataDir(context.Context) []Finding {
 			"%s does not exist, and %s cannot create it", dir, d.User)}
 	}
 	free, err := hostcheck.CheckDiskSpace(nearest)
+	status, _ := d.status() // Only a running daemon makes test writes.
+	slow := slices.IndexFunc(status.Problems, func(f view.Finding) bool { return f.Code == view.SlowDisk && f.Member == d.Config.Node.ID })
 	switch {
 	case err != nil:
 		return []Finding{newProblemFromError(check, err, "").withCode(view.Disk, false)}
+	case slow >= 0:
+		return []Finding{d.convertFinding(check, status.Problems[slow])}
 	case nearest != dir:
 		return []Finding{newOK(check, "%s will be created at the first start; %.1f GiB are free", dir, float64(free)/(1<<30))}
 	}
