@@ -21,8 +21,7 @@ type StoreTimes struct {
 	// of the process, and for a ticket in a snapshot the time of installation. It never goes back, even if the entry is
 	// truncated.
 	foreignStoredAt     time.Time
-	foreignLifetime     time.Duration // the longest lifetime of the foreign tickets stored since the process started
-	silentOrderStoredAt time.Time     // when the newest order with a silent former holder was stored
+	silentOrderStoredAt time.Time // when the newest order with a silent former holder was stored
 }
 
 // NewStoreTimes returns the StoreTimes of a process that starts now. boot identifies the process.
@@ -38,7 +37,7 @@ func (s *StoreTimes) noteCommand(c fsm.Command, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c.Ticket != nil && c.Ticket.Boot != s.boot {
-		s.foreignStoredAt, s.foreignLifetime = now, max(s.foreignLifetime, c.Ticket.Life)
+		s.foreignStoredAt = now
 	}
 	if c.Ticket != nil && c.Ticket.Order != nil && c.Ticket.Order.Silent {
 		s.silentOrderStoredAt = now
@@ -62,11 +61,11 @@ func (s *StoreTimes) Applied(index uint64) { s.applied.Store(index) }
 // AppliedAll reports whether the state machine has applied all commands on disk.
 func (s *StoreTimes) AppliedAll() bool { return s.applied.Load() >= s.stored.Load() }
 
-// foreignTicket returns when the newest ticket of another process was stored, and the longest lifetime seen.
-func (s *StoreTimes) foreignTicket() (at time.Time, life time.Duration) {
+// foreignTicketStoredAt returns when the newest ticket of another process was stored.
+func (s *StoreTimes) foreignTicketStoredAt() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.foreignStoredAt, s.foreignLifetime
+	return s.foreignStoredAt
 }
 
 // SinceSilentOrder returns how long ago the newest order was stored whose former holder did not answer.

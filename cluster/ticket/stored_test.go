@@ -24,15 +24,14 @@ func TestSeen(t *testing.T) {
 	for name, tc := range map[string]struct {
 		log      *raft.Log
 		ticketAt bool
-		life     time.Duration
 	}{
-		"foreign ticket":        {entry(t, 1, 5, ticket("lb2-id", "another", long)), true, long},
-		"own ticket":            {entry(t, 1, 5, ticket("lb1-id", "this process", long)), false, 0},
-		"ticket of a copy":      {entry(t, 1, 5, ticket("lb1-id", "another", long)), true, long},
-		"release":               {entry(t, 1, 5, fsm.Command{Release: &fsm.Ticket{Node: "lb2-id"}}), false, 0},
-		"unreadable":            {&raft.Log{Index: 1, Type: raft.LogCommand, Data: []byte("{")}, false, 0},
-		"raft's own entry":      {&raft.Log{Index: 1, Type: raft.LogConfiguration}, false, 0},
-		"ticket of a newer one": {entry(t, 1, 9, ticket("lb2-id", "another", time.Millisecond)), true, time.Millisecond},
+		"foreign ticket":        {entry(t, 1, 5, ticket("lb2-id", "another", long)), true},
+		"own ticket":            {entry(t, 1, 5, ticket("lb1-id", "this process", long)), false},
+		"ticket of a copy":      {entry(t, 1, 5, ticket("lb1-id", "another", long)), true},
+		"release":               {entry(t, 1, 5, fsm.Command{Release: &fsm.Ticket{Node: "lb2-id"}}), false},
+		"unreadable":            {&raft.Log{Index: 1, Type: raft.LogCommand, Data: []byte("{")}, false},
+		"raft's own entry":      {&raft.Log{Index: 1, Type: raft.LogConfiguration}, false},
+		"ticket of a newer one": {entry(t, 1, 9, ticket("lb2-id", "another", time.Millisecond)), true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -47,8 +46,8 @@ func TestSeen(t *testing.T) {
 				if tc.ticketAt {
 					want = time.Now()
 				}
-				if at, life := seen.foreignTicket(); !at.Equal(want) || life != tc.life {
-					t.Errorf("ticket seen at %v, life %v; want %v, %v", at.Sub(start), life, want.Sub(start), tc.life)
+				if at := seen.foreignTicketStoredAt(); !at.Equal(want) {
+					t.Errorf("ticket seen at %v, want %v", at.Sub(start), want.Sub(start))
 				}
 			})
 		})
@@ -74,11 +73,11 @@ func TestSeenNeverGoesBack(t *testing.T) {
 		if err := full.StoreLog(entry(t, 1, 6, fsm.Command{Ticket: &fsm.Ticket{Epoch: 6, Node: "lb2-id"}})); err == nil {
 			t.Fatal("the error of the disk was lost")
 		}
-		if at, life := seen.foreignTicket(); !at.Equal(stored) || life != 3*time.Second {
-			t.Errorf("seen %v after it was stored, life %v; want 0s and the longest, 3s", at.Sub(stored), life)
+		if at := seen.foreignTicketStoredAt(); !at.Equal(stored) {
+			t.Errorf("seen %v after it was stored, want 0s", at.Sub(stored))
 		}
 		seen.Restored()
-		if at, _ := seen.foreignTicket(); !at.Equal(time.Now()) {
+		if at := seen.foreignTicketStoredAt(); !at.Equal(time.Now()) {
 			t.Errorf("seen %v ago after a snapshot was installed, want now", time.Since(at))
 		}
 	})
