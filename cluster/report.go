@@ -97,10 +97,10 @@ func (n *Node) Contact() fsm.Contact {
 		Version: n.cfg.Member.Version, Boot: n.boot,
 		RaftState: n.replica.Raft.State().String(), Term: n.replica.Raft.CurrentTerm(),
 		LastIndex: n.replica.Raft.LastIndex(), AppliedIndex: n.replica.Raft.AppliedIndex(),
-		Voter:  n.replica.IsVoter(n.cfg.Member.ID),
+		Voting: n.transport.IsVoting(), Voter: n.replica.IsVoter(n.cfg.Member.ID),
 		Member: member, Report: report, Hint: n.hint.Load(), Bridge: n.bridge.Load(), Founders: n.Members.Founders(),
 	}
-	view.AddFindings(&c, n.cfg.Warnings())
+	view.AddFindings(&c, n.ownWarnings())
 	c.LeaderID, c.LeaderAddress = n.replica.Leader()
 	return c
 }

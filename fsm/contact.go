@@ -22,6 +22,9 @@ type Contact struct {
 	Term         uint64 `json:"term"`
 	LastIndex    uint64 `json:"last_index"`
 	AppliedIndex uint64 `json:"applied_index"`
+	// Voting is set while the node writes a term or a vote to its disk, or is about to stand for election. Earlier releases never
+	// set it.
+	Voting bool `json:"voting,omitempty"`
 	// Voter is set when the node's own raft configuration names it as a voter.
 	Voter bool `json:"voter"`
 	// LeaderID and LeaderAddress name the leader that the node follows, if it knows one.
