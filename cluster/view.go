@@ -21,9 +21,9 @@ type reading struct {
 	servers []raft.Server
 
 	role                    raft.RaftState
-	term                    uint64
+	term, commitIndex       uint64
 	leaderID, leaderAddress string
-	lastContact             time.Time
+	lastContact             time.Time // with a leader, which may be this node; zero if there has been none
 	// caughtUp says that this node has applied all entries that it lacked when it started or regained a leader. replayed says
 	// that it has applied the log that was on its disk.
 	caughtUp, replayed bool
@@ -33,7 +33,10 @@ type reading struct {
 func (n *Node) readRaft() reading {
 	r := reading{now: time.Now(), caughtUp: n.refreshCaughtUp(), replayed: n.replica.Raft.AppliedIndex() >= n.replica.StoredLog.Last}
 	r.leaderID, r.leaderAddress = n.replica.Leader()
-	r.role, r.term, r.lastContact = n.replica.Raft.State(), n.replica.Raft.CurrentTerm(), n.replica.Raft.LastContact()
+	r.role, r.term, r.commitIndex = n.replica.Raft.State(), n.replica.Raft.CurrentTerm(), n.replica.Raft.CommitIndex()
+	if contact := n.replica.Raft.LastContact(); !contact.IsZero() { // raft also counts a vote that it has granted as a contact.
+		r.lastContact = fsm.Earliest(contact, r.now.Add(-n.transport.Leaderless()))
+	}
 	switch namesSelf := r.leaderID == n.cfg.Member.ID; { // raft changes its role and its leader one after the other
 	case r.role == raft.Leader && !namesSelf:
 		r.role = raft.Follower
