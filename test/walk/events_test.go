@@ -41,6 +41,8 @@ var events = []event{
 	{2, "stop", func(_ *walk, m *machine) { m.stopDaemon(false) }, anywhere},
 	{5, "restart", (*walk).restart, anywhere},
 	{3, "election", (*walk).elect, anywhere},
+	{2, "slow disk", func(w *walk, m *machine) { w.slowDown(m) }, anywhere},
+	{2, "slow disks everywhere", func(w *walk, _ *machine) { w.slowDown(w.machines...) }, anywhere},
 	{2, "join or leave", (*walk).joinOrLeave, anywhere},
 
 	{2, "bad token", fault(func(f *faults) { f.badToken = true }), inCloud},
@@ -74,6 +76,15 @@ func operator(kind fsm.RequestKind) func(*walk, *machine) {
 	return func(w *walk, m *machine) {
 		w.judge.noteCommand(kind, m)
 		_ = w.command(fsm.Request{Kind: kind, Member: m.member.Name, Target: m.member.Name, IP: pick(w.random, w.ips)})
+	}
+}
+
+// slowDown makes the disks of the machines slow. It does nothing beside the previous release, which would then elect no leader.
+func (w *walk) slowDown(machines ...*machine) {
+	fsyncTime := pick(w.random, []time.Duration{30 * time.Millisecond, 100 * time.Millisecond, 250 * time.Millisecond})
+	if len(w.previous) == 0 {
+		w.note("an fsync takes %v", fsyncTime)
+		setFsyncTime(fsyncTime, machines...)
 	}
 }
 

@@ -56,7 +56,8 @@ type faults struct {
 	isolated    bool // from the private network
 	public      publicFault
 	answerDelay time.Duration // of its daemon, except for raft
-	cursed      bool          // floating IPs do not arrive here, although its own address works
+	fsyncTime   time.Duration
+	cursed      bool // floating IPs do not arrive here, although its own address works
 
 	haproxyDead  bool
 	haproxyHangs bool      // its ports stay open
@@ -111,6 +112,18 @@ func (m *machine) replaceDisk() {
 	m.member.ID = m.dir.ServerID()
 }
 
+// newDiskQueue returns a function that takes as long as a write of bbolt: it waits for other writes, and then for two fsyncs.
+func (m *machine) newDiskQueue() func() {
+	writing := make(chan struct{}, 1)
+	return func() {
+		writing <- struct{}{}
+		defer func() { <-writing }()
+		var fsyncTime time.Duration
+		m.locked(func() { fsyncTime = m.fsyncTime })
+		time.Sleep(2 * fsyncTime)
+	}
+}
+
 // set changes the faults of the machine.
 func (m *machine) set(change func(f *faults)) { m.change(func() { change(&m.faults) }) }
 
@@ -159,7 +172,7 @@ func (m *machine) describeForDaemon() host.Machine {
 	bootedAt := m.bootedAt
 	config := host.Machine{
 		Member: m.member, Spread: m.spread, Local: m.provider == layer2,
-		Disk: m.disk, Transport: m.transport, Dial: p.dial, Linked: p.isLinked, Connect: p.connectPrivately,
+		Disk: m.disk, AwaitWrite: m.newDiskQueue(), Transport: m.transport, Dial: p.dial, Linked: p.isLinked, Connect: p.connectPrivately,
 		Outside: m.outsideOptions(), Compare: m.compareWithHolder, Boottime: func() time.Duration { return time.Since(bootedAt) },
 		Notify: func(e fsm.Event) { m.locked(func() { m.events = append(m.events, e) }) },
 		Log:    hclog.NewNullLogger(), Faults: m.record,

@@ -36,6 +36,11 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 			})
 		}
 	})
+	t.Run("long ticket", func(t *testing.T) {
+		s := threeRanked
+		s.previous = []string{"lb2", "lb3"}
+		inSite(t, s, outwaitLongTicket)
+	})
 	t.Run("walk", func(t *testing.T) {
 		forSeeds(t, 7, func(t *testing.T, seed uint64, random *rand.Rand) {
 			s := drawShape(seed, random)

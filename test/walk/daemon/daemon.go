@@ -31,11 +31,12 @@ type daemon struct {
 // Start is a host.Start.
 func Start(m host.Machine) (host.Daemon, error) {
 	dir := datadir.Memory("web", m.Member.Name)
-	dir.Logs, dir.Stable, dir.Snapshots = m.Disk.Store, m.Disk.Store, m.Disk.Snapshots
+	store := slowStore{m.Disk.Store, m.AwaitWrite}
+	dir.Logs, dir.Stable, dir.Snapshots, dir.TestWrite = store, store, m.Disk.Snapshots, store.testWrite
 	cfg := cluster.Config{
 		Cluster: "web", Member: convert[fsm.Member](m.Member), Dir: dir,
 		Timing:    cluster.Timing{Heartbeat: 300 * time.Millisecond, Election: 300 * time.Millisecond, Lease: 150 * time.Millisecond},
-		Transport: func(raft.ServerAddressProvider) peernet.RaftTransport { return m.Transport },
+		Transport: func(raft.ServerAddressProvider) peernet.RaftTransport { return newHeartbeatTransport(m.Transport) },
 		Peers:     peers{m}, Linked: m.Linked, Connect: m.Connect, Ports: []uint16{80},
 		FloatingIPs: m.FloatingIPs, Spread: m.Spread, VerifyInterval: 30 * time.Second,
 		Local: m.Local, MaxPerInstance: m.MaxPerInstance, SelfTestProvesWrite: m.SelfTestProvesWrite,

@@ -52,8 +52,10 @@ type Machine struct {
 	MaxPerInstance      int
 	SelfTestProvesWrite bool
 
-	Disk      *Disk
-	Transport *raft.InmemTransport
+	Disk *Disk
+	// AwaitWrite takes as long as one write to the disk.
+	AwaitWrite func()
+	Transport  *raft.InmemTransport
 	// Dial returns the daemon with this ID at address, as the private network would.
 	Dial    func(ctx context.Context, id, address string) (Peer, error)
 	Linked  func(id string) bool

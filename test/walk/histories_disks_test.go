@@ -1,0 +1,158 @@
+package walk
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// An fsync takes slowFsync on a disk that causes no warning yet, and verySlowFsync on a disk that does.
+const (
+	slowFsync     = 100 * time.Millisecond
+	verySlowFsync = 250 * time.Millisecond
+)
+
+var manyLayouts = only(threeRanked, threeEqual, twoAndWitness, fiveEqual, rankedPair, threeRanked.at(layer2))
+
+// slowDisks are the histories in which writes to the disks take long. The previous release would not get through them.
+var slowDisks = []history{
+	{"a power cut on slow disks", manyLayouts, func(s *site) {
+		s.slowDownAndWait(slowFsync, s.machines...)
+		s.lb(1).powerOff()
+		s.wantServed(5 * time.Second)
+	}},
+	{"a power cut on very slow disks", manyLayouts, func(s *site) {
+		s.slowDownAndWait(verySlowFsync, s.machines...)
+		s.lb(1).powerOff()
+		s.wantServed(20 * time.Second)
+	}},
+	{"a power cut just as the disks become slow", manyLayouts, func(s *site) {
+		setFsyncTime(slowFsync, s.machines...)
+		s.lb(1).powerOff()
+		s.wantServed(5 * time.Second)
+	}},
+	{"a power cut when only the voter's disk is slow", only(threeRanked, twoAndWitness), func(s *site) {
+		s.slowDownAndWait(verySlowFsync, s.lb(3))
+		s.lb(1).powerOff()
+		s.wantServed(20 * time.Second)
+	}},
+	{"a power cut when a commit takes seconds", only(threeRanked), func(s *site) {
+		s.slowDownAndWait(time.Second, s.machines...)
+		s.lb(1).powerOff()
+		s.wantServed(2 * time.Minute)
+	}},
+	{"HAProxy stops just as the disks become very slow", only(threeRanked, twoAndWitness, rankedPair), func(s *site) {
+		setFsyncTime(verySlowFsync, s.machines...)
+		s.lb(1).set(haproxyDies)
+		s.wantServed(6 * time.Second)
+	}},
+	{"the fast members let a slow member take over", only(threeRanked, threeEqual, shape{priorities: []int{110, 105, 100, 100, 100}}), func(s *site) {
+		next := s.status().Successors[0]
+		heir := s.machines[slices.IndexFunc(s.machines, func(m *machine) bool { return m.member.Name == next })]
+		s.slowDownAndWait(verySlowFsync, heir)
+		term := s.status().Raft.Term
+		s.lb(1).set(haproxyDies)
+		s.run(time.Minute)
+		if elections := s.status().Raft.Term - term; s.leader() != heir || elections > 2 { // A member that lacks no entry may lead in between.
+			s.fail("want %v to lead after two elections at most, got %d; %s", heir, elections, s.describe())
+		}
+	}},
+	{"failovers are fast again after a slow spell", only(threeEqual), func(s *site) {
+		s.slowDownAndWait(verySlowFsync, s.machines...)
+		s.drill(2, haproxyDies, 6*time.Second)
+		setFsyncTime(0, s.machines...)
+		s.run(15 * time.Second)
+		s.loseLeaderWithItsTicket()
+		s.wantServed(2 * time.Second)
+	}},
+	{"the next leader waits for a long ticket", only(threeRanked), outwaitLongTicket},
+	{"a slow disk causes a warning, and a slow moment does not", only(threeRanked), func(s *site) {
+		warns := func() bool { return hasProblem(s.status(), view.SlowDisk) }
+		setFsyncTime(verySlowFsync, s.lb(3))
+		if s.await(15*time.Second, warns) {
+			s.fail("two slow writes have caused a warning: %s", s.describe())
+		}
+		if !s.await(20*time.Second, warns) {
+			s.fail("no warning: %s", s.describe())
+		}
+		setFsyncTime(slowFsync, s.lb(3))
+		if !s.await(15*time.Second, func() bool { return s.status().Health == view.HealthOK }) {
+			s.fail("the warning stays: %s", s.describe())
+		}
+	}},
+	{"no member is green during a long election", only(threeRanked, threeEqual), func(s *site) {
+		setFsyncTime(time.Second, s.machines...)
+		s.lb(1).powerOff()
+		s.run(3500 * time.Millisecond)
+		for s.leader() == nil && time.Since(s.start) < long {
+			for _, m := range s.machines[1:3] {
+				if status := m.daemon.Status(); !hasProblem(status, view.NoLeader) {
+					s.fail("%v does not say that it has no leader: %s", m, status.Headline())
+					return
+				}
+			}
+			s.run(step)
+		}
+	}},
+	{"a machine joins on very slow disks", only(threeRanked), func(s *site) {
+		setFsyncTime(verySlowFsync, s.machines...)
+		s.spare().startDaemon()
+		s.must(s.spare().daemon.Join(s.t.Context(), s.lb(1).member.Address))
+	}},
+	{"a cluster is created on a very slow disk", only(twoAndWitness), func(s *site) {
+		setFsyncTime(verySlowFsync, s.spare())
+		s.spare().startDaemon()
+		s.must(s.spare().daemon.Init(s.t.Context()))
+		s.spare().killDaemon()
+	}},
+	{"init names the disk when it times out", only(twoAndWitness), func(s *site) {
+		setFsyncTime(time.Second, s.spare())
+		s.spare().startDaemon()
+		s.wantDiskNamed(s.spare().daemon.Init(s.t.Context()), s.spare())
+	}},
+	{"join names the leader's disk when it times out", only(threeRanked), func(s *site) {
+		setFsyncTime(2*time.Second, s.lb(1))
+		s.run(12 * time.Second)
+		s.spare().startDaemon()
+		s.wantDiskNamed(s.spare().daemon.Join(s.t.Context(), s.lb(1).member.Address), s.lb(1))
+	}},
+}
+
+func setFsyncTime(d time.Duration, machines ...*machine) {
+	for _, m := range machines {
+		m.set(func(f *faults) { f.fsyncTime = d })
+	}
+}
+
+// slowDownAndWait makes the disks of the machines slow, and waits until the daemons have had time to notice.
+func (s *site) slowDownAndWait(fsyncTime time.Duration, machines ...*machine) {
+	setFsyncTime(fsyncTime, machines...)
+	s.run(45 * time.Second)
+}
+
+func (s *site) wantDiskNamed(err error, m *machine) {
+	if err == nil || !strings.Contains(err.Error(), "The disk of "+m.member.Name+" is slow") {
+		s.fail("want an error that names the disk of %v, got %v", m, err)
+	}
+}
+
+// loseLeaderWithItsTicket makes the leader, which is the holder, take a ticket. It then cuts the power of the leader before the
+// request leaves, so that the ticket is never released. From that moment on, all disks are fast.
+func (s *site) loseLeaderWithItsTicket() {
+	leader := s.leader()
+	s.duringClaim(false, func() { leader.set(haproxyDies) }, func() {
+		setFsyncTime(0, s.machines...)
+		leader.powerOff()
+	})
+}
+
+// outwaitLongTicket wants the successors of lb1 to write nothing until its ticket has expired. A commit takes 1 s, so the ticket
+// lives for at least 3 s, of which its own commit has used 1 s.
+func outwaitLongTicket(s *site) {
+	s.slowDownAndWait(verySlowFsync, s.machines...)
+	s.loseLeaderWithItsTicket()
+	s.wantMoves(0, 2*time.Second)
+	s.wantServed(15 * time.Second)
+}
