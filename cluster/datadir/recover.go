@@ -114,7 +114,7 @@ func checkIsSilent(ctx context.Context, probe Probe, member raft.Server, known [
 	defer cancel()
 	c, err := probe(ctx, string(member.ID), string(member.Address))
 	if err != nil {
-		return nil //nolint:nilerr // A lost member does not answer.
+		return nil // A lost member does not answer.
 	}
 	id, address := cmp.Or(c.ID, string(member.ID)), cmp.Or(c.Member.Address, string(member.Address))
 	if slices.ContainsFunc(known, func(s raft.Server) bool { return string(s.ID) == id }) {
