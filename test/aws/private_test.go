@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 
 	"github.com/buoy-lb/buoy/test/testutil"
@@ -65,6 +66,50 @@ func TestPrivateRouteFailsOverAndIsRepairedInItsVPC(t *testing.T) {
 	must(t, a.compareRoutes(hostRoute, stranger, strangersTable))
 	must(t, a.compareRoutes(hostRoute, "", unrelatedTable))
 	must(t, a.compareRoutes(otherRoute, lb3.instance, tables...))
+}
+
+func TestPrivateRouteStaysAfterAPartialChange(t *testing.T) {
+	a := startAccount(t)
+	r := newRecipe(a, "route")
+	lb1, lb3 := r.balancers[0], r.balancers[2]
+	var tables []string
+	for range 3 {
+		tables = append(tables, r.network.createTable(lb3.instance, hostRoute))
+	}
+	slices.Sort(tables)
+	refused := tables[1]
+	expectWrites := func(want ...string) {
+		t.Helper()
+		if got := a.recorder.takeRouteWrites(); !slices.Equal(got, want) {
+			t.Errorf("writes to %v, want %v", got, want)
+		}
+	}
+
+	a.recorder.refuseTable(refused)
+	r.expectScript(r.buildArguments("claim", lb1.instance), 75, refused)
+	expectWrites(tables...)
+	must(t, a.compareRoutes(hostRoute, lb1.instance, tables[0], tables[2]))
+
+	// The second claim changes nothing, but the clients of two tables are served here.
+	r.expectScript(r.buildArguments("claim", lb1.instance), 75, refused)
+	expectWrites(refused)
+
+	// A failover would need the right for a table that is correct now.
+	r.expectScript(r.buildArguments("check", lb3.instance), 1, refused)
+
+	// The daemons retry on lb1, and write to no other table.
+	r.startDaemons()
+	var writes []string
+	testutil.Eventually(t, "a claim and its retry", func() bool {
+		writes = append(writes, a.recorder.takeRouteWrites()...)
+		return len(writes) >= 2
+	})
+	a.recorder.refuseTable("")
+	r.awaitClaim(lb1)
+	if writes = slices.Compact(append(writes, a.recorder.takeRouteWrites()...)); !slices.Equal(writes, []string{refused}) {
+		t.Errorf("the daemons have written to %v, want only %s", writes, refused)
+	}
+	must(t, a.compareRoutes(hostRoute, lb1.instance, tables...))
 }
 
 func TestPrivateAddressRefusesAWrongInterface(t *testing.T) {

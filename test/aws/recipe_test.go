@@ -55,7 +55,7 @@ func newRecipe(a *account, variant string) *recipe {
 		// The CLI gets its credentials from the metadata service, and has no configuration file.
 		b.env = []string{
 			"PATH=" + filepath.Dir(os.Getenv("BUOY_MOTO")) + ":/usr/bin:/bin", "HOME=" + b.dir,
-			"AWS_ENDPOINT_URL=" + a.url, "AWS_EC2_METADATA_SERVICE_ENDPOINT=" + b.startMetadata(r.role, ""),
+			"AWS_ENDPOINT_URL=" + a.recorder.url, "AWS_EC2_METADATA_SERVICE_ENDPOINT=" + b.startMetadata(r.role, ""),
 		}
 		r.writeConfig(b, 110-i)
 		r.balancers = append(r.balancers, b)
