@@ -126,8 +126,21 @@ func TestAStoppedServerMovesTheAddressWithinNineSeconds(t *testing.T) {
 func TestASharedFailureMovesNothing(t *testing.T) {
 	const s = time.Second
 	for _, settings := range []checkSettings{
-		defaultChecks, {s, s, 3}, {s, s, 5}, {3 * s, 3 * s, 2}, {4 * s, 4 * s, 2}, {5 * s, 5 * s, 2}, {10 * s, 10 * s, 3}, {3 * s, 3 * s, 1},
-		{2 * s, s / 2, 3}, {3 * s, s, 3}, {5 * s, s, 3}, {5 * s, 2 * s, 3}, {5 * s, s, 4}, {6 * s, s, 5}, {8 * s, 4 * s, 3},
+		defaultChecks,
+		{s, s, 3},
+		{s, s, 5},
+		{3 * s, 3 * s, 2},
+		{4 * s, 4 * s, 2},
+		{5 * s, 5 * s, 2},
+		{10 * s, 10 * s, 3},
+		{3 * s, 3 * s, 1},
+		{2 * s, s / 2, 3},
+		{3 * s, s, 3},
+		{5 * s, s, 3},
+		{5 * s, 2 * s, 3},
+		{5 * s, s, 4},
+		{6 * s, s, 5},
+		{8 * s, 4 * s, 3},
 	} {
 		downAfter := time.Duration(settings.fall-1) * settings.fastinter
 		standby := checkPhases{settings.inter, 900 * time.Millisecond} // It reads just before its check.
