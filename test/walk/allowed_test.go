@@ -110,14 +110,13 @@ type transfer struct {
 	pardoned []string
 }
 
-// noteTransfer pardons the backends of m that have really been broken for fsm.BrokenAfter. The previous release also pardons those
-// that have only just changed.
+// noteTransfer pardons the backends of m that have really been broken for fsm.BrokenAfter.
 func (j *judge) noteTransfer(m *machine) {
-	t, leader := j.transfers[m], j.leader()
+	t := j.transfers[m]
 	t.at = time.Now()
 	j.locked(func() {
 		for name, b := range m.haproxy.backends {
-			if (b.broken && time.Since(b.changedAt) >= fsm.BrokenAfter) || (leader != nil && leader.isPrevious) {
+			if b.broken && time.Since(b.changedAt) >= fsm.BrokenAfter {
 				t.pardoned = append(t.pardoned, name)
 			}
 		}
