@@ -1,0 +1,133 @@
+//go:build full
+
+package systemd
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
+	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// The tests of this file have slow disks on all members. `make failovers` measures how long the failovers take.
+
+// ordinaryElection is how long a survivor may still say OK after the leader was lost, with a reserve for a busy host.
+const ordinaryElection = 4 * time.Second
+
+// TestHistoryVerySlowDisks wants a warning while each fsync takes 250 ms, and a failover all the same.
+func TestHistoryVerySlowDisks(t *testing.T) {
+	s := setUpWithFsyncDelay(t, 0)
+	s.setFsyncDelay(250 * time.Millisecond)
+	for _, m := range s.machines {
+		s.machines[0].finds(view.HealthWarning, view.SlowDisk, m)
+		if !m.doctorWarnsOfSlowDisk() {
+			t.Errorf("%s: the doctor does not warn of the disk:\n%s", m.name, m.try("buoy doctor"))
+		}
+	}
+	stopWatching := s.cutPowerAndWatchChecks()
+	s.served("lb2", "lb3")
+	stopWatching()
+
+	s.setFsyncDelay(0)
+	s.machines[0].switchOn()
+	for _, m := range s.machines {
+		m.awaitStatus("the warning has ended", func(v view.Status) bool { return v.Raft.Tolerates == 1 && !warnsOfSlowDisk(v) })
+		if m.doctorWarnsOfSlowDisk() {
+			t.Errorf("%s: the doctor warns of a fast disk:\n%s", m.name, m.try("buoy doctor"))
+		}
+	}
+}
+
+// TestHistoryTolerablySlowDisks installs buoy on disks whose fsync takes 100 ms. That is no reason for a warning.
+func TestHistoryTolerablySlowDisks(t *testing.T) {
+	s := setUpWithFsyncDelay(t, 100*time.Millisecond)
+	for began := time.Now(); time.Since(began) < noticedIn; time.Sleep(time.Second) {
+		if warnsOfSlowDisk(s.machines[0].currentStatus()) {
+			t.Fatalf("the status warns of a disk:\n%s", s.machines[0].try("buoy status"))
+		}
+	}
+	for _, m := range s.machines {
+		m.awaitContentDoctor()
+	}
+	stopWatching := s.cutPowerAndWatchChecks()
+	s.served("lb2", "lb3")
+	stopWatching()
+}
+
+// TestHistoryDisksProlongAnElection makes the disks slow at the moment of a power cut. So no warning about them hides a survivor
+// that would say OK while it votes.
+func TestHistoryDisksProlongAnElection(t *testing.T) {
+	s := setUpWithFsyncDelay(t, 0)
+	s.isGreen()
+	s.setFsyncDelay(250 * time.Millisecond)
+	stopWatching := s.cutPowerAndWatchChecks()
+	time.Sleep(4 * ordinaryElection)
+	stopWatching()
+	s.setFsyncDelay(0)
+	s.served("lb2", "lb3")
+}
+
+// setUpWithFsyncDelay runs `buoy setup` on three machines whose fsync takes this long, and waits until they are at rest.
+func setUpWithFsyncDelay(t *testing.T, delay time.Duration) *scene {
+	t.Helper()
+	s := newSceneWithSlowDisks(t)
+	routeReservedIP(t, s.bootOnDigitalOcean(time.Second))
+	s.setFsyncDelay(delay)
+	s.setUp()
+	s.machines[0].awaitStatus("lb1 leads, and all is at rest", func(v view.Status) bool { return v.IsSettled() && v.Raft.Leader == "lb1" })
+	return s
+}
+
+// cutPowerAndWatchChecks cuts the power of lb1. Until stop is called, it fails the test if `buoy status --check` says OK on a
+// survivor that has no leader after an ordinary election.
+func (s *scene) cutPowerAndWatchChecks() (stop func()) {
+	s.t.Helper()
+	s.machines[0].cutPower()
+	cut := time.Now()
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var watchers sync.WaitGroup
+	s.t.Cleanup(watchers.Wait)
+	for _, m := range s.machines[1:] {
+		watchers.Go(func() {
+			for last := ""; clock.Sleep(ctx, 200*time.Millisecond) == nil; {
+				elapsed := time.Since(cut)
+				said, _, _ := strings.Cut(m.try("buoy status --check"), "\n")
+				if said != last {
+					s.t.Logf("asked after %.1f s, %s says %s", elapsed.Seconds(), m.name, said)
+					last = said
+				}
+				if !strings.HasPrefix(said, "OK") || elapsed < ordinaryElection {
+					continue
+				}
+				if v, err := m.readStatus(); err != nil || v.Raft.Leader == "" || v.Raft.Leader == "lb1" {
+					s.t.Errorf("%v after the power cut, %s has no new leader, and says %s (%v)", elapsed, m.name, said, err)
+					return
+				}
+			}
+		})
+	}
+	return func() {
+		s.t.Logf("watched the survivors for %v", time.Since(cut))
+		cancel()
+		watchers.Wait()
+	}
+}
+
+func warnsOfSlowDisk(v view.Status) bool {
+	return slices.ContainsFunc(v.Problems, func(f view.Finding) bool { return f.Code == view.SlowDisk })
+}
+
+// doctorWarnsOfSlowDisk runs `buoy doctor` once.
+func (m *machine) doctorWarnsOfSlowDisk() bool {
+	m.t.Helper()
+	var found []doctor.Finding
+	m.must(json.Unmarshal([]byte(m.try("buoy doctor --json 2>/dev/null")), &found))
+	return slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Code == view.SlowDisk && f.State == doctor.Warning })
+}
