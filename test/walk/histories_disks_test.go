@@ -48,6 +48,25 @@ var slowDisks = []history{
 		s.lb(1).set(haproxyDies)
 		s.wantServed(6 * time.Second)
 	}},
+	{"HAProxy stops when a slow write outlasts a request", only(threeRanked), func(s *site) {
+		setFsyncTime(500*time.Millisecond, s.machines...)
+		term := s.status().Raft.Term
+		s.lb(1).set(haproxyDies)
+		s.wantServed(30 * time.Second)
+		if s.status().Raft.Term != term {
+			s.fail("the leader has not made the move: %s", s.describe())
+		}
+	}},
+	{"a slow election begins as soon as a majority is connected", only(threeRanked), func(s *site) {
+		s.slowDownAndWait(time.Second, s.machines...) // An election timeout is now 20 s or more.
+		s.lb(2).cutFrom(s.lb(3))
+		s.lb(1).powerOff()
+		s.run(10 * time.Second)
+		s.change(func() { s.lb(2).setCut(s.lb(3), false) })
+		if !s.await(2*time.Second, func() bool { return s.lb(2).daemon.Contact().Voting || s.lb(3).daemon.Contact().Voting }) {
+			s.fail("nobody stands for election: %s", s.describe())
+		}
+	}},
 	{"the fast members let a slow member take over", only(threeRanked, threeEqual, shape{priorities: []int{110, 105, 100, 100, 100}}), func(s *site) {
 		next := s.status().Successors[0]
 		heir := s.machines[slices.IndexFunc(s.machines, func(m *machine) bool { return m.member.Name == next })]
@@ -94,6 +113,17 @@ var slowDisks = []history{
 				}
 			}
 			s.run(step)
+		}
+	}},
+	{"a member that keeps voting is neither green nor MASTER", only(threeRanked), func(s *site) {
+		s.lb(1).set(func(f *faults) { f.isolated = true })
+		for range 5 {
+			s.run(time.Second)
+			s.lb(1).grantVote(s.lb(2))
+		}
+		status := s.lb(1).daemon.Status()
+		if own, _ := status.Own(); own.State == view.StateMaster || !hasProblem(status, view.NoLeader) {
+			s.fail("lb1 is %s, and its status is %s", own.State, status.Health)
 		}
 	}},
 	{"a machine joins on very slow disks", only(threeRanked), func(s *site) {

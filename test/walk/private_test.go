@@ -124,3 +124,19 @@ func (m *machine) forceElection() {
 	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(m.daemon.Contact().LeaderID)}}
 	_ = sender.TimeoutNow("", address, request, &raft.TimeoutNowResponse{}) // The daemon may ignore it.
 }
+
+// grantVote makes the daemon vote for candidate in a new term. The candidate never learns of it, so the election does not end.
+func (m *machine) grantVote(candidate *machine) {
+	address := raft.ServerAddress(m.member.Address)
+	_, sender := raft.NewInmemTransport("")
+	sender.Connect(address, m.transport)
+	own := m.daemon.Contact()
+	request := &raft.RequestVoteRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(candidate.member.ID), Addr: []byte(candidate.member.Address)},
+		Term:      own.Term + 1, LastLogTerm: own.Term, LastLogIndex: own.LastIndex,
+	}
+	var answer raft.RequestVoteResponse
+	if err := sender.RequestVote("", address, request, &answer); err != nil || !answer.Granted {
+		m.fail("%v has not voted: %v", m, err)
+	}
+}
