@@ -86,7 +86,7 @@ func setUpWithFsyncDelay(t *testing.T, delay time.Duration) *scene {
 }
 
 // cutPowerAndWatchChecks cuts the power of lb1. Until stop is called, it fails the test if `buoy status --check` says OK on a
-// survivor that has no leader after an ordinary election.
+// survivor after the time of an ordinary election.
 func (s *scene) cutPowerAndWatchChecks() (stop func()) {
 	s.t.Helper()
 	s.machines[0].cutPower()
@@ -106,10 +106,8 @@ func (s *scene) cutPowerAndWatchChecks() (stop func()) {
 				if !strings.HasPrefix(said, "OK") || elapsed < ordinaryElection {
 					continue
 				}
-				if v, err := m.readStatus(); err != nil || v.Raft.Leader == "" || v.Raft.Leader == "lb1" {
-					s.t.Errorf("%v after the power cut, %s has no new leader, and says %s (%v)", elapsed, m.name, said, err)
-					return
-				}
+				s.t.Errorf("%v after the power cut, %s says %s", elapsed, m.name, said)
+				return
 			}
 		})
 	}

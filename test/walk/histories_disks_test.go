@@ -105,10 +105,15 @@ var slowDisks = []history{
 		setFsyncTime(time.Second, s.machines...)
 		s.lb(1).powerOff()
 		s.run(3500 * time.Millisecond)
-		for s.leader() == nil && time.Since(s.start) < long {
-			for _, m := range s.machines[1:3] {
-				if status := m.daemon.Status(); !hasProblem(status, view.NoLeader) {
-					s.fail("%v does not say that it has no leader: %s", m, status.Headline())
+		for !s.served() && time.Since(s.start) < long {
+			asked := s.machines[1:3]
+			if leader := s.leader(); leader != nil { // The followers show the status of their leader.
+				asked = []*machine{leader}
+			}
+			for _, m := range asked {
+				status := m.daemon.Status()
+				if !slices.ContainsFunc(status.Problems, func(f view.Finding) bool { return f.Code != view.SlowDisk }) {
+					s.fail("%v finds nothing wrong, except perhaps its disk: %s", m, status.Headline())
 					return
 				}
 			}

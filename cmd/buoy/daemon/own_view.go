@@ -43,6 +43,9 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 	a.queryMembers(ctx, own)
 	endQueries()
 	search.Wait()
+	if latest := a.node.Status(); latest.LeaderID == "" { // The queries can take so long that an election has become overdue.
+		own.Raft.LastContactMS = latest.Raft.LastContactMS
+	}
 	own.FailsNetworkTest = !hasNetwork && len(holders) == 0
 	if own.Others != nil && len(own.Others.Addresses) > 0 { // They have a newer log. A witness may list no address.
 		own.Addresses = slices.Clone(own.Others.Addresses)
