@@ -133,6 +133,9 @@ func (a nodeAPI) fetchLeaderView(ctx context.Context) view.Status {
 		}
 		if err == nil { // The member that answered no longer leads, and the next leader is not known yet.
 			own.Raft.Leader = ""
+			if theirs.Raft.Leader == "" { // Its heartbeats do not show that the election is over.
+				own.Raft.LastContactMS = theirs.Raft.LastContactMS
+			}
 			own.Diagnose()
 			return own
 		}
