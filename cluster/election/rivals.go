@@ -60,14 +60,18 @@ func (t *Transport) awaitOwnVoteInHandover(term uint64) {
 }
 
 // awaitElection gives the member id the time to be elected. That takes longer while the member or this node stores a vote on a
-// slow disk. If this node went on leading meanwhile, it would add entries that the member lacks.
+// slow disk. If this node went on leading meanwhile, it would add entries that the member lacks. But it moves no address
+// while it waits, so it gives up on a member whose first write does not end.
 func (t *Transport) awaitElection(ctx context.Context, id string) error {
+	term := t.Replica.Raft.CurrentTerm()
 	wasUnderWay := false // At the last look. The member may just have finished storing, and be about to ask for votes.
 	for began := time.Now(); time.Since(began) < 2*maxVoteTime; {
 		if err := clock.Sleep(ctx, t.Timing.Election+t.Timing.FirstAnswer()); err != nil {
 			return err
 		}
-		isUnderWay := t.probeVoter(ctx, id).Voting || t.IsVoting()
+		successor := t.probeVoter(ctx, id)
+		isHung := successor.Term == term && time.Since(began) >= maxWriteTime
+		isUnderWay := (successor.Voting && !isHung) || t.IsVoting()
 		if !isUnderWay && !wasUnderWay {
 			break
 		}

@@ -36,7 +36,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args
 	if err := t.awaitOpen(); err != nil {
 		return err
 	}
-	lastAttempt := time.Now().Add(t.electionTimeout() - t.Timing.Election)
+	lastAttempt := time.Now().Add(2 * (t.electionTimeout() - t.Timing.Election)) // raft waits for up to twice the timeout
 	for {
 		err := retryOnClosedStream(func() error { return t.RaftTransport.RequestPreVote(id, to, args, resp) }, t.isOpen)
 		isDecided := err == nil && (resp.Granted || resp.Term > args.Term)

@@ -88,7 +88,7 @@ func (m *Meter) WriteTime() time.Duration {
 	if len(m.recent) == 0 {
 		return 0
 	}
-	return slices.Sorted(slices.Values(m.recent))[len(m.recent)/2]
+	return slices.Sorted(slices.Values(m.recent))[(len(m.recent)-1)/2]
 }
 
 // latestWriteTime returns how long the last write took, or for how long an unfinished write has been running if that is longer.

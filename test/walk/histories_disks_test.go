@@ -78,6 +78,20 @@ var slowDisks = []history{
 			s.fail("want %v to lead after two elections at most, got %d; %s", heir, elections, s.describe())
 		}
 	}},
+	{"a successor whose disk hangs does not block the leader", only(threeRanked), func(s *site) {
+		s.lb(2).set(func(f *faults) { f.answerDelay = 100 * time.Millisecond }) // The handover then takes a moment.
+		s.lb(1).set(haproxyDies)
+		for began := time.Now(); s.status().LastMove().To != "lb2" && time.Since(began) < time.Minute; {
+			s.run(10 * time.Millisecond)
+		}
+		setFsyncTime(15*time.Second, s.lb(2))
+		if !s.await(time.Second, func() bool { return s.lb(2).daemon.Contact().Voting }) {
+			s.fail("lb2 has not been asked to take over: %s", s.describe())
+		}
+		s.lb(2).set(haproxyDies)
+		s.wantHolder(s.lb(3), 10*time.Second)
+		setFsyncTime(0, s.lb(2))
+	}},
 	{"failovers are fast again after a slow spell", only(threeEqual), func(s *site) {
 		s.slowDownAndWait(verySlowFsync, s.machines...)
 		s.drill(2, haproxyDies, 6*time.Second)
