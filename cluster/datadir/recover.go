@@ -121,8 +121,9 @@ func checkIsSilent(ctx context.Context, probe Probe, member raft.Server, known [
 		return fsm.Refusef("%s answers at %s: bring the majority back instead or, "+
 			"if it is lost, stop the daemons of all other members first", NodeName(id), address)
 	}
-	return fsm.Refusef("%s answers at %s, and this node's data is older than that member: move the data directory away, start buoy, "+
-		"and run `buoy join --replace %[2]s`. If that cluster has lost its majority, recover it there", NodeName(id), address)
+	return fsm.Refusef("%s answers at %s, and this node's data does not know that member. If it is a removed member, stop its daemon. "+
+		"Otherwise this data is out of date: move the data directory away, start buoy, and run `buoy join --replace %[2]s`, "+
+		"or recover the cluster there if it has lost its majority", NodeName(id), address)
 }
 
 func raiseTerm(d *Dir) error {

@@ -35,7 +35,7 @@ func TestRecoverAsksFormerMembers(t *testing.T) {
 	}
 	successor := func(context.Context, string, string) (fsm.Contact, error) { return fsm.Contact{ID: "lb4-1"}, nil }
 	_, err = Recover(t.Context(), d, "10.0.0.1:7400", successor, func(fsm.State) error { return nil })
-	if err == nil || !strings.Contains(err.Error(), "lb4 answers at 10.0.0.9:7400, and this node's data is older") {
+	if err == nil || !strings.Contains(err.Error(), "lb4 answers at 10.0.0.9:7400, and this node's data does not know") {
 		t.Errorf("with a newer member in the place of lb2: %v", err)
 	}
 	answer = errors.New("no answer")
