@@ -34,7 +34,7 @@ func (l *loop) unfinishedElectionFindings(now time.Time) []view.Finding {
 	if t == nil || !t.barrierCommittedAt.IsZero() {
 		return nil
 	}
-	if t.electionBeganAt.IsZero() || now.Sub(t.electionBeganAt) < election.LeaderlessGrace {
+	if t.lastLeaderContact.IsZero() || now.Sub(t.lastLeaderContact) < election.LeaderlessGrace {
 		return nil
 	}
 	f := view.NewFinding(view.NoLeader, l.cfg.Member.Name+" has been elected, but cannot move the address until a majority has stored its first entry").

@@ -24,7 +24,7 @@ func (l *loop) publishStatus(r reading, d placement.Decision, lead *leaderState)
 	maps.DeleteFunc(l.elections, func(_ uint64, at time.Time) bool { return r.now.Sub(at) > view.ElectionWindow })
 	l.lastLeader.update(r)
 	b := statusBuilder{Node: l.Node, reading: r, decision: d, lead: lead, formerAddresses: l.formerAddresses, elections: len(l.elections)}
-	b.electionBeganAt, b.findings = l.lastLeader.contactAt, l.unfinishedElectionFindings(r.now)
+	b.lastLeaderContact, b.findings = l.lastLeader.contactAt, l.unfinishedElectionFindings(r.now)
 	s := b.build()
 	l.published.Store(&snapshot{status: s, decision: d})
 	if !r.replayed {

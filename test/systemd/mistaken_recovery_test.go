@@ -41,7 +41,7 @@ func (s *lossScene) recoverWitnessByMistake() {
 		s.t.Errorf("recover does not warn:\n%s", said)
 	}
 	witness.recover()
-	const warning = "lb3 was recovered although its cluster runs"
+	const warning = "buoy recover was run on lb3"
 	lb1.awaitFinding(warning)
 	lb2.awaitFinding(warning)
 	if moves := c.stop(); moves > 0 {
