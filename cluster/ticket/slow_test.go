@@ -16,10 +16,11 @@ func TestTicketOutlastsASlowCommit(t *testing.T) {
 				var wg sync.WaitGroup
 				defer wg.Wait()
 				m.disk.Store(int64(commitTime))
+				// The second ticket is proposed when the first has been committed too late, or has expired.
+				proposedAt := time.Now().Add(min(commitTime, Lifetime))
 				check, done, err := m.permit(t.Context(), &wg)
 				must(t, err)
 				defer done()
-				proposedAt := time.Now().Add(-commitTime)
 				time.Sleep(time.Until(proposedAt.Add(m.replica.State().Ticket.Life - time.Millisecond)))
 				must(t, check())
 				time.Sleep(time.Millisecond)
