@@ -150,6 +150,13 @@ var slowDisks = []history{
 		s.spare().startDaemon()
 		s.must(s.spare().daemon.Join(s.t.Context(), s.lb(1).member.Address))
 	}},
+	{"a machine with a slow disk joins by way of a snapshot", only(threeRanked), func(s *site) {
+		s.lb(1).losesAllOthers()
+		s.lb(1).recoverAlone() // That leaves a snapshot, and no log before it.
+		s.run(10 * time.Second)
+		setFsyncTime(600*time.Millisecond, s.spare()) // The answer to the first entries comes too late.
+		s.lb(1).admit(s.spare())
+	}},
 	{"a cluster is created on a very slow disk", only(twoAndWitness), func(s *site) {
 		setFsyncTime(verySlowFsync, s.spare())
 		s.spare().startDaemon()
