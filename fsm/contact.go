@@ -125,6 +125,8 @@ type LostAnswer struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// Answered says that a daemon answers at the member's address, but no longer leads.
 	Answered bool `json:"answered,omitempty"`
+	// Steady says that the member is silent although its heartbeats had lately come without long gaps.
+	Steady bool `json:"steady,omitempty"`
 	// Contact describes the member that answers.
 	Contact Contact `json:"contact"`
 }
