@@ -84,6 +84,7 @@ var slowDisks = []history{
 		for began := time.Now(); s.status().LastMove().To != "lb2" && time.Since(began) < time.Minute; {
 			s.run(10 * time.Millisecond)
 		}
+		s.run(10 * time.Millisecond) // lb2 stores the entry about the move. Without that entry it would not be asked.
 		setFsyncTime(15*time.Second, s.lb(2))
 		if !s.await(time.Second, func() bool { return s.lb(2).daemon.Contact().Voting }) {
 			s.fail("lb2 has not been asked to take over: %s", s.describe())
