@@ -128,10 +128,10 @@ func TestStatusSaysWhyTheKeyHasNoEffect(t *testing.T) {
 func TestStandbyWithoutTheVoteProbesTheAddress(t *testing.T) {
 	bubble(t, func(_ *testing.T, w *world) {
 		p := &publicSide{w: w, faults: map[string]publicFault{}, sent: map[[2]string][]time.Duration{}}
+		w.cloud.fail("lb2", errOwn) // before lb2 starts, so that its first self-test fails
 		for i, name := range []string{"lb1", "lb2"} {
 			w.add(name, 150-50*i, func(n *testNode) { n.member.Pair, n.outside = true, p.optionsOf(name) })
 		}
-		w.cloud.fail("lb2", errOwn)
 		w.form("lb1", "lb2")
 		time.Sleep(time.Minute)
 		w.awaitPair("lb1", "lb1", 0)
