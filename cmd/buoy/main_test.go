@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -204,6 +205,21 @@ func clusterOf(ts *testscript.TestScript) *testCluster {
 	return all[ts.Getenv("WORK")]
 }
 
+// Each script has its own loopback network, because all members listen on port 7400. The first network is random, so that
+// several test processes can run at the same time.
+var (
+	firstNetwork = rand.Int64N(networks)
+	usedNetworks atomic.Int64
+)
+
+const networks = 250 * 250
+
+// nextNetwork returns the first three octets of a network that no other script of this process uses, such as "127.3.14.".
+func nextNetwork() string {
+	n := (firstNetwork + usedNetworks.Add(1)) % networks
+	return fmt.Sprintf("127.%d.%d.", 1+n/250, n%250)
+}
+
 // cmdNodes creates nodes: nodes lb1 lb2. Each has a folder of its name with buoy.yaml, secret and token, a droplet, and
 // its own loopback addresses. The variables lb1 (for port 7400 of the members, which people need not type), lb1_http and so
 // on hold the addresses; web and http are the ports of the services and of the public pages.
@@ -219,7 +235,7 @@ func cmdNodes(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(w.cloud.AddReservedIP(netip.MustParseAddr(floatingIP), "nyc3", 0))
 	secret, err := peernet.GenerateSecret()
 	ts.Check(err)
-	network := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))
+	network := nextNetwork()
 	for i, name := range args {
 		droplet, host := 1001+i, network+strconv.Itoa(i+1)
 		w.cloud.AddDroplet(dotest.Droplet{ID: droplet, Name: name, Region: "nyc3", AnchorIPv4: netip.MustParseAddr(host), PrivateIPv4: netip.MustParseAddr(host)})
