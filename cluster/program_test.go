@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/fsm"
 )
@@ -138,4 +140,29 @@ func TestNewClusterFindsItsHolder(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestLateHeartbeatDoesNotReviveACrashedHolder: the last heartbeat of lb1 is handled when lb2 leads already. If lb2 took that for a
+// sign of life, it would ask lb1 to take over, and move the address when that fails.
+func TestLateHeartbeatDoesNotReviveACrashedHolder(t *testing.T) {
+	threeWithPrograms(t, func(t *testing.T, w *world) {
+		lb1, lb2 := w.nodes["lb1"], w.nodes["lb2"]
+		heartbeat := &raft.AppendEntriesRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(lb1.member.ID)},
+			Term:      lb1.replica.Raft.CurrentTerm(),
+		}
+		waitForEnd := lb1.crash()
+		defer waitForEnd()
+		w.until(func() bool { return w.leader() == lb2 })
+
+		to := raft.ServerAddress(lb2.member.Address)
+		_, stream := raft.NewInmemTransport("")
+		stream.Connect(to, lb2.trans)
+		w.must(stream.AppendEntries(raft.ServerID(lb2.member.ID), to, heartbeat, &raft.AppendEntriesResponse{}))
+		w.nodes["lb3"].fault() // Any event makes the leader decide again.
+		time.Sleep(2 * time.Second)
+		if holder := w.cloud.holder(); holder != "lb1" {
+			t.Errorf("the address has moved to %s, although lb1 has time to restart its daemon", holder)
+		}
+	})
 }
