@@ -3,6 +3,7 @@ package healthcheck
 import (
 	"net"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -71,4 +72,26 @@ func TestSocketIsForbidden(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestWorkerThatEndsDuringACheckIsNotForgotten: the check has seen the worker, which is gone before the check can watch it again.
+func TestWorkerThatEndsDuringACheckIsNotForgotten(t *testing.T) {
+	t.Parallel()
+	worker := exec.CommandContext(t.Context(), "sleep", "600")
+	if err := worker.Start(); err != nil {
+		t.Fatal(err)
+	}
+	h := NewHAProxy(t.TempDir()+"/missing.sock", "", 0)
+	defer h.Close()
+	h.watchWorker(worker.Process.Pid)
+	if err := worker.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	_ = worker.Wait() // It reports the signal.
+	<-h.Events()
+
+	h.watchWorker(worker.Process.Pid)
+	if r := h.Check(t.Context()); !r.Certain {
+		t.Errorf("the end of the worker is not certain: %+v", r)
+	}
 }
