@@ -27,6 +27,7 @@ type Decision struct {
 func Decide(v View, now time.Time) Decision {
 	v.Members = slices.Clone(v.Members)
 	v.exemptFromVote()
+	v.compareCertificates()
 	v.addComparison(now)
 	v = judgeReach(v, now)
 	v.tolerateStalls(now)

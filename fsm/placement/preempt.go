@@ -123,14 +123,15 @@ func (p *placer) awaitPreemptDelay(a Address, holder, c Candidate, r challengeRe
 }
 
 // findObjection returns why the state of the backends forbids a move to c by its rank. If more of the holder's other checks fail,
-// the operator's weights for those checks decide, unless c would lose the address again at once.
+// the operator's weights for those checks decide, unless c would lose the address again at once, or has no valid certificate.
 func (p *placer) findObjection(holder, c Candidate, compared serviceComparison) (why fsm.Reason, found bool) {
 	there := c.reportedService()
 	wouldKeep := len(compared.lacking) == 0 || c.withSoftWeight().effectivePriority() >= holder.effectivePriority()
+	lacksCertificate := c.lacksOnlyCertificate() && slices.ContainsFunc(compared.lacking, isHTTPSPort)
 	switch {
 	case there != nil && there.Dead && !compared.isHolderDead:
 		why.Code, why.Detail = fsm.ReasonLacks, "any request"
-	case compared.isHolderDead, holder.countOtherFailures() > c.countOtherFailures() && wouldKeep:
+	case compared.isHolderDead, holder.countOtherFailures() > c.countOtherFailures() && wouldKeep && !lacksCertificate:
 		return fsm.Reason{}, false
 	case p.findGain(holder, c, compared, holder.Excuse.Failure) < p.findGain(holder, c, compared, fsm.Failure{}):
 		why.Code = fsm.ReasonExcused

@@ -22,6 +22,7 @@ import (
 //	empty          no backend has a server             other          a balancer that is no HAProxy
 //	weightless=web only servers of weight 0 are up     unanswered=1   its own requests, of which so many fail
 //	starved        good answers have stopped           fed            it is not starved, and knows that the log warns
+//	certificate=valid, unchecked, doubtful or expired  ports=80       buoy.yaml names only these ports
 //	other nothing is written as: other=nothing
 func reportService(check *fsm.Check, state string, options map[string]string) *fsm.Service {
 	weight, _ := strconv.Atoi(cmp.Or(options["soft_weight"], "-20"))
@@ -52,8 +53,10 @@ func reportService(check *fsm.Check, state string, options map[string]string) *f
 			s.Backends = append(s.Backends, b)
 		}
 	}
-	for _, port := range []string{"80", "443"} {
-		b := fsm.Backend{State: fsm.BackendWorks}
+	s.Certificate = fsm.CertificateState(options["certificate"])
+	for port := range strings.SplitSeq(cmp.Or(options["ports"], "80,443"), ",") {
+		b := fsm.Backend{State: fsm.BackendWorks, Proven: true}
+		b.Failing = port == "443" && s.Certificate != "" && s.Certificate != fsm.CertificateValid // as on a standby
 		if options["closed"] == port {
 			b = kinds["lost"]
 		}

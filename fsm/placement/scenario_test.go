@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"net/netip"
@@ -27,7 +28,7 @@ func TestScenarios(t *testing.T) {
 	}
 	shown := map[fsm.Code]bool{fsm.ReasonPreviousRelease: true} // Only an older leader gives this reason.
 	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) { runScenario(t, file, shown) })
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) { runScenario(t, file, shown, "") })
 	}
 	for _, code := range declaredCodes(t) {
 		if !shown[code] && !t.Failed() && !partial() {
@@ -36,15 +37,27 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
+// TestEqualCertificatesChangeNothing: all other rules give the same answers if the certificates are alike on all balancers, even if
+// they have expired.
+func TestEqualCertificatesChangeNothing(t *testing.T) {
+	files, _ := filepath.Glob("testdata/*.txt") // TestScenarios fails if there are none.
+	for _, file := range slices.DeleteFunc(files, func(file string) bool { return *update || file == "testdata/certificates.txt" }) {
+		for _, state := range certificateRanks {
+			t.Run(filepath.Base(file)+"/"+string(state), func(t *testing.T) { runScenario(t, file, map[fsm.Code]bool{}, state) })
+		}
+	}
+}
+
 // partial reports whether -run selects single scenarios.
 func partial() bool { return strings.Contains(flag.Lookup("test.run").Value.String(), "/") }
 
-func runScenario(t *testing.T, file string, shown map[fsm.Code]bool) {
+// runScenario plays a file. certificate is what each balancer reports about its certificates, unless the file says otherwise.
+func runScenario(t *testing.T, file string, shown map[fsm.Code]bool, certificate fsm.CertificateState) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &scenario{members: map[string]*Candidate{}, shown: shown, outside: map[string]*fsm.Outside{}}
+	s := &scenario{members: map[string]*Candidate{}, shown: shown, outside: map[string]*fsm.Outside{}, certificate: certificate}
 	var out strings.Builder
 	for block := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 		input, _, _ := strings.Cut(block, "\n----")
@@ -86,6 +99,8 @@ type scenario struct {
 	shown   map[fsm.Code]bool
 	history []fsm.Transition
 	outside map[string]*fsm.Outside // by member
+
+	certificate fsm.CertificateState // see runScenario
 }
 
 func (s *scenario) time(after time.Duration) time.Time { return start.Add(s.now + after) }
@@ -212,6 +227,7 @@ func (s *scenario) command(words, args []string, options map[string]string) (ans
 		a.Holder, a.Moving, a.Away, a.From = args[0], words[0] == "moving", false, options["from"]
 		a.LastMove.Next = fsm.Code(options["code"])
 	case "report":
+		options["certificate"] = cmp.Or(options["certificate"], string(s.certificate))
 		c.Report = report(c.Member, args[1], options)
 	case "down", "stopped":
 		c.Reachable, c.Stopped = false, words[0] == "stopped"
@@ -316,7 +332,8 @@ func (s *scenario) cluster(members []string) error {
 				m.PreemptDelay = d
 			}
 		}
-		s.members[name] = &Candidate{Member: m, Voter: true, Reachable: true, CaughtUp: true, Report: report(m, "", nil)}
+		healthy := report(m, "", map[string]string{"certificate": string(s.certificate)})
+		s.members[name] = &Candidate{Member: m, Voter: true, Reachable: true, CaughtUp: true, Report: healthy}
 	}
 	return nil
 }

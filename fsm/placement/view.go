@@ -107,6 +107,9 @@ type View struct {
 	Round *Round
 	// Memory is that of the last Decision.
 	Memory Memory
+
+	// certificatesDiffer says that a member has a worse certificate than an eligible member. Decide sets it.
+	certificatesDiffer bool
 }
 
 func (v View) findMember(id string) (Candidate, bool) {

@@ -36,6 +36,10 @@ func (p *placer) listBackendsInDemand(s *fsm.Service) (used []fsm.Backend) {
 			used = append(used, b)
 		}
 	}
+	if p.certificatesDiffer && !slices.ContainsFunc(used, isHTTPSPort) {
+		// The targets of a failover are compared by their certificates even if there is no holder, or it lists no ports.
+		used = append(used, fsm.Backend{Name: fsm.HTTPSPort, Port: true, State: fsm.BackendWorks, Size: total})
+	}
 	return used
 }
 
@@ -77,7 +81,16 @@ type serviceComparison struct {
 // compareService compares the standby c with the holder. A holder that is no HAProxy counts as serving
 // everything, and such a standby neither restores nor lacks anything.
 func (p *placer) compareService(holder, c Candidate) serviceComparison {
-	return remember(p.comparisons, servicePair{holder.reportedService(), c.reportedService()}, p.computeComparison)
+	compared := remember(p.comparisons, servicePair{holder.reportedService(), c.reportedService()}, p.computeComparison)
+	if holder.lacksOnlyCertificate() && c.Report.Certificate() != fsm.CertificateValid {
+		// The standby's certificate may have expired too. An older release would not say so.
+		compared = compared.ignoringFailure(fsm.Failure{Backends: fsm.HTTPSPort})
+	}
+	if c.Report.Certificate() == fsm.CertificateDoubtful && compared.servedSize == 0 && len(compared.restored) > 0 {
+		// The holder serves nobody, so a standby that may have a valid certificate is worth a try.
+		compared.lacking = slices.DeleteFunc(slices.Clone(compared.lacking), isHTTPSPort)
+	}
+	return compared
 }
 
 // remember returns what compute returns for a pair, and calls it only if known lacks the result.

@@ -1,0 +1,64 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// certificateRanks has the states of certificates from worst to best. The empty state stands for a balancer that listens on
+// port 443 and reports no certificate, such as one of an older release. Its certificate is probably valid.
+var certificateRanks = []fsm.CertificateState{fsm.CertificateExpired, fsm.CertificateDoubtful, fsm.CertificateUnchecked, "", fsm.CertificateValid}
+
+// compareCertificates translates the balancers' certificates into the state of port 443, so that the rules for ports apply. An
+// expired certificate counts as a closed port, but only while an eligible member has a better certificate. If all have expired,
+// no move can help, and a CDN that accepts such certificates may still serve the clients.
+func (v *View) compareCertificates() {
+	rank := func(c Candidate) int { return slices.Index(certificateRanks, c.Report.Certificate()) }
+	best := 0
+	for _, c := range v.Members {
+		port := c.findHTTPSPort()
+		mayServe := isEligible(c) || c.Report.OnlyHangs() // A hang may end before it is worth a move to an expired certificate.
+		if mayServe && port.State != fsm.BackendBroken && (port.Proven || c.Report.Certificate() != "") {
+			best = max(best, rank(c))
+		}
+	}
+	isWorse := func(c Candidate) bool { return c.Report.Certificate() != "" && rank(c) < best }
+	v.certificatesDiffer = slices.ContainsFunc(v.Members, isWorse)
+
+	for i, c := range v.Members {
+		port := c.findHTTPSPort()
+		needsChange := v.certificatesDiffer || port.Failing
+		if !needsChange || c.Report.Certificate() == "" || port.State != fsm.BackendWorks {
+			continue
+		}
+		port.Failing = false // A standby sets this only for leaders of older releases, which ignore Service.Certificate.
+		isHolder := slices.ContainsFunc(v.Addresses, func(addr Address) bool { return addr.Holder == c.Member.ID })
+		if isWorse(c) && c.Report.Certificate() == fsm.CertificateExpired {
+			port.State, port.Missed = fsm.BackendBroken, true
+		} else if isWorse(c) && !isHolder { // A doubt is enough to avoid a standby, but not to leave a holder.
+			port.State = fsm.BackendUnknown
+		}
+		report, service := *c.Report, *c.Report.Service // The originals belong to the caller.
+		service.Backends = append(slices.DeleteFunc(slices.Clone(service.Backends), isHTTPSPort), port)
+		report.Service, v.Members[i].Report = &service, &report
+	}
+}
+
+// lacksOnlyCertificate reports whether the certificates of c have expired, while its port 443 is open. After compareCertificates,
+// only a port that is really closed is Failing.
+func (c Candidate) lacksOnlyCertificate() bool {
+	return c.Report.Certificate() == fsm.CertificateExpired && !c.findHTTPSPort().Failing
+}
+
+// findHTTPSPort returns what c has reported about port 443. If its `ports` do not include that port, the port counts as open.
+func (c Candidate) findHTTPSPort() fsm.Backend {
+	backends := cmp.Or(c.reportedService(), &fsm.Service{}).Backends
+	if i := slices.IndexFunc(backends, isHTTPSPort); i >= 0 {
+		return backends[i]
+	}
+	return fsm.Backend{Name: fsm.HTTPSPort, Port: true, State: fsm.BackendWorks}
+}
+
+func isHTTPSPort(b fsm.Backend) bool { return b.Name == fsm.HTTPSPort }
