@@ -92,8 +92,8 @@ func (h portHistory) withStates(states map[uint16]portState, now time.Time) port
 }
 
 // toBackends returns the ports as backends. HAProxy cannot count requests at a closed port, so clients are assumed to need
-// every closed port.
-func (h portHistory) toBackends(now time.Time) []fsm.Backend {
+// every closed port. httpsFails marks port 443 as failing even while it is open.
+func (h portHistory) toBackends(now time.Time, httpsFails bool) []fsm.Backend {
 	var ports []fsm.Backend
 	for _, port := range slices.Sorted(maps.Keys(h)) {
 		record := h[port]
@@ -101,6 +101,7 @@ func (h portHistory) toBackends(now time.Time) []fsm.Backend {
 		switch {
 		case record.closedSince.IsZero():
 			b.State = fsm.BackendWorks
+			b.Failing = httpsFails && b.Name == fsm.HTTPSPort
 		case now.Sub(record.closedSince) >= fsm.BrokenAfter:
 			b.State = fsm.BackendBroken
 			b.Missed, b.Failing = true, true

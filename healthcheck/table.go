@@ -33,14 +33,18 @@ type Site struct {
 	// Ask sends requests for the site to this balancer, as a client would. It returns how many get no answer, or one with a status
 	// of 500 or more. It may be nil.
 	Ask func(context.Context) (unanswered int)
+	// Certificate returns whether clients get a valid certificate from a HAProxy process that was first seen at loadedAt. It must
+	// not block, and may be nil.
+	Certificate func(loadedAt time.Time) fsm.CertificateState
 }
 
 // tableReader reads HAProxy's table of backends in the background, so that a slow reading does not delay the check. Only
 // Check and Close use it.
 type tableReader struct {
-	history proxies.History
-	ports   portHistory
-	pid     int // the process that the history describes
+	history  proxies.History
+	ports    portHistory
+	pid      int       // the process that the history describes
+	loadedAt time.Time // when that process was first seen
 
 	asking       *task[int] // the requests in progress; nil if there are none
 	running      *reading   // the reading in progress; nil if there is none
@@ -157,8 +161,8 @@ func (t *tableReader) finishReading(ctx context.Context) {
 	}
 	t.waitingSince = time.Time{}
 	t.history.Update(r.request, r.table, r.at)
-	if r.request.Overview {
-		t.pid = r.table.PID
+	if r.request.Overview && t.pid != r.table.PID {
+		t.pid, t.loadedAt = r.table.PID, r.at
 	}
 	if r.request.Details {
 		t.ports = t.ports.withStates(r.ports, r.at)
@@ -167,7 +171,13 @@ func (t *tableReader) finishReading(ctx context.Context) {
 	t.servers = t.history.Servers(r.site.Demand, r.at)
 	t.missing = t.history.Missing()
 	t.service = t.history.Service(r.site.Demand, r.at)
-	t.service.Backends = append(t.service.Backends, t.ports.toBackends(r.at)...)
+	if r.site.Certificate != nil {
+		t.service.Certificate = r.site.Certificate(t.loadedAt)
+	}
+	// A leader of an older release ignores Service.Certificate, but avoids a standby at whose port requests fail. A holder does not
+	// mark its port, because that leader would report it as closed.
+	httpsFails := r.site.IsStandby && t.service.Certificate != "" && t.service.Certificate != fsm.CertificateValid
+	t.service.Backends = append(t.service.Backends, t.ports.toBackends(r.at, httpsFails)...)
 }
 
 // askSite notes the result of the last requests of the balancer to itself, and starts new ones if the history wants them.

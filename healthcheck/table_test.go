@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck/proxies"
 )
 
@@ -36,5 +37,38 @@ func TestListOfMissingBackendsFits(t *testing.T) {
 	r := h.addBackends(Result{State: Healthy, Output: "process 7 answers"}, socketResult{answer: answered, info: processInfo{pid: 7}}, false)
 	if !strings.HasSuffix(formatOneLine(r.Output), " and 1,997 more") || r.MissingTotal != 2000 {
 		t.Errorf("%+v", r)
+	}
+}
+
+// TestCertificateInTheService: the state is that of the present process, and only a standby marks its port for older leaders.
+func TestCertificateInTheService(t *testing.T) {
+	var table tableReader
+	start := time.Now()
+	for second, step := range []struct {
+		pid, loadedAfter int
+		state            fsm.CertificateState
+		isStandby, fails bool
+	}{
+		{1, 0, fsm.CertificateValid, true, false},
+		{1, 0, fsm.CertificateExpired, true, true},
+		{2, 2, fsm.CertificateUnchecked, true, true},
+		{2, 2, fsm.CertificateExpired, false, false},
+	} {
+		var loadedAt time.Time
+		certificate := func(at time.Time) fsm.CertificateState { loadedAt = at; return step.state }
+		table.running = &reading{
+			request: proxies.Request{Overview: true, Details: true}, site: Site{IsStandby: step.isStandby, Certificate: certificate},
+			cancel: func() {}, table: proxies.Table{PID: step.pid}, ports: map[uint16]portState{80: portOpen, 443: portOpen},
+			at: start.Add(time.Duration(second) * time.Second),
+		}
+		table.finishReading(t.Context())
+		http, _ := table.service.FindBackend("port 80")
+		https, _ := table.service.FindBackend(fsm.HTTPSPort)
+		if table.service.Certificate != step.state || https.State != fsm.BackendWorks || https.Failing != step.fails || http.Failing {
+			t.Errorf("%+v: %+v", step, table.service)
+		}
+		if got := loadedAt.Sub(start); got != time.Duration(step.loadedAfter)*time.Second {
+			t.Errorf("%+v: the process counts as loaded after %v", step, got)
+		}
 	}
 }

@@ -45,7 +45,10 @@ func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, 
 // currentSite returns the backends, ports and host that clients use, which the checks of HAProxy need.
 func (p *parts) currentSite() healthcheck.Site {
 	ports, host := p.node.Ports()
-	return healthcheck.Site{Demand: p.node.Demand(), Ports: ports, Host: host, IsStandby: p.node.IsStandby(), Ask: p.askOwnBalancer}
+	return healthcheck.Site{
+		Demand: p.node.Demand(), Ports: ports, Host: host, IsStandby: p.node.IsStandby(),
+		Ask: p.askOwnBalancer, Certificate: p.certificates.refreshState,
+	}
 }
 
 // convertChecks converts the statuses of the health checks to the cluster's type. detect is how long it took to notice

@@ -10,7 +10,6 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
-	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -29,17 +28,25 @@ type hostCheck struct {
 	interval time.Duration
 	// confirmDelay is the shorter delay after a run with findings, so that a warning appears and disappears soon.
 	confirmDelay time.Duration
+	// wake ends the delay before the next run. It may be nil.
+	wake <-chan struct{}
 
 	// confirmed holds what two runs in a row have found. It is nil until the first run has ended.
 	confirmed atomic.Pointer[[]view.Finding]
 }
 
-// newHostChecks returns the checks of this machine. current returns the configuration in use.
-func newHostChecks(current func() *config.Config) (all []*hostCheck) {
-	for _, check := range hostcheck.Checks(current()) {
+// newHostChecks returns the checks of this machine. current returns the configuration in use. The check of the
+// certificates passes its results to the watcher, which can wake it.
+func newHostChecks(current func() *config.Config, certificates *certificateWatcher) (all []*hostCheck) {
+	add := func(check hostcheck.Check, wake <-chan struct{}) {
 		run := func(ctx context.Context) []view.Finding { return check.Findings(ctx, current()) }
-		all = append(all, &hostCheck{run: run, interval: hostcheck.Interval, confirmDelay: hostCheckConfirmDelay})
+		all = append(all, &hostCheck{run: run, interval: hostcheck.Interval, confirmDelay: hostCheckConfirmDelay, wake: wake})
 	}
+	for _, check := range hostcheck.Checks(current()) {
+		add(check, nil)
+	}
+	certificates.wake = make(chan struct{}, 1)
+	add(hostcheck.Check{Code: view.Certificate, Run: certificates.inspect}, certificates.wake)
 	return all
 }
 
@@ -74,8 +81,11 @@ func (c *hostCheck) runPeriodically(ctx context.Context, log hclog.Logger) {
 		if len(current) > 0 {
 			delay = c.confirmDelay
 		}
-		if clock.Sleep(ctx, delay) != nil {
+		select {
+		case <-ctx.Done():
 			return
+		case <-time.After(delay):
+		case <-c.wake:
 		}
 	}
 }

@@ -132,7 +132,7 @@ func (d *doctor) examineAdvertisedAddr(ctx context.Context) []Finding {
 // examineCertificates examines the certificates that clients get from this machine.
 func (d *doctor) examineCertificates(ctx context.Context) []Finding {
 	const check = "certificate"
-	err := hostcheck.CheckCertificates(ctx, d.Config, d.AsRoot.Sites)
+	err := hostcheck.InspectCertificates(ctx, d.Config, d.AsRoot.Sites).Fault
 	if err == nil {
 		err = hostcheck.CheckDefaultCertificate(ctx, d.Config)
 	}

@@ -2,15 +2,34 @@ package haproxycfg
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 // certificateFile is the file of a certificate, with its alias in a crt-store if it has an alias.
 type certificateFile struct{ path, alias string }
+
+// CountCertificates returns how many certificates the frontends use. It returns 0 if a folder or a crt-list may hide some from
+// this process.
+func (r *Running) CountCertificates() int {
+	paths := map[string]bool{}
+	for _, file := range r.findCertificateFiles() {
+		switch _, err := os.ReadDir(file.path); {
+		case err == nil, accompanyingSuffix.MatchString(file.path):
+			// The files in a folder are listed too, and a key is not another certificate.
+		case errors.Is(err, syscall.ENOTDIR), certificateSuffix.MatchString(file.path):
+			paths[file.path] = true
+		default:
+			return 0
+		}
+	}
+	return len(paths)
+}
 
 // findCertificateFiles returns the certificates that the frontends use. For a folder, it also returns the files in it.
 func (r *Running) findCertificateFiles() (files []certificateFile) {
@@ -54,9 +73,13 @@ func (r *Running) listUsedCertificates(f *file) (names []string) {
 	return names
 }
 
-// readCertificateList returns the certificates in a crt-list, or nothing if it cannot be read.
+// readCertificateList returns the certificates in a crt-list. If it cannot be read, the result is a name that no file has, so
+// that CountCertificates does not overlook them.
 func readCertificateList(path string) (names []string) {
-	list, _ := textfile.Read(path, textfile.MaxHAProxy)
+	list, err := textfile.Read(path, textfile.MaxHAProxy)
+	if err != nil {
+		return []string{"@unknown"}
+	}
 	for entry := range strings.Lines(string(list)) {
 		if words, _ := splitWords(entry); len(words) > 0 {
 			names = append(names, words[0].text)

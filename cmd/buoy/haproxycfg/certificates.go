@@ -17,6 +17,8 @@ var (
 	hostCondition = regexp.MustCompile(`(?i)host|_sni`)
 	// certificateSuffix matches what follows the name of a site in the name of its certificate's file.
 	certificateSuffix = regexp.MustCompile(`(\.(pem|crt|cer|cert|rsa|ecdsa))+$`)
+	// accompanyingSuffix matches the files that HAProxy loads along with a certificate.
+	accompanyingSuffix = regexp.MustCompile(`\.(key|issuer|ocsp|sctl)$`)
 )
 
 // FindSiteNames returns likely host names of sites, each with the file in which it was found. The names come from lines with

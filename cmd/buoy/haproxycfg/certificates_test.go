@@ -70,3 +70,26 @@ frontend new
 		t.Errorf("got  %v\nwant %v", got, want)
 	}
 }
+
+// TestCountCertificates: the count is 0 if there may be certificates that this process cannot find.
+func TestCountCertificates(t *testing.T) {
+	t.Parallel()
+	dir := write(t, map[string]string{
+		"one": "", "certs/a.pem": "", "certs/a.pem.key": "", "certs/a.pem.ocsp": "", "certs/b.crt": "", "list": "one\nprivate/c.pem\n",
+	})
+	for words, want := range map[string]int{
+		"crt one":                           1,
+		"crt one\n bind :444 ssl crt one":   1,
+		"crt certs/":                        2,
+		"crt certs/b.crt crt certs":         2,
+		"crt-list list":                     2,
+		"crt private/c.pem":                 1,
+		"crt one crt private/":              0,
+		"crt one crt-list private/list.txt": 0,
+	} {
+		r := &Running{checkArgs: []string{"-C", dir}, content: "frontend www\n bind :443 ssl " + words + "\n"}
+		if got := r.CountCertificates(); got != want {
+			t.Errorf("%s: got %d, want %d", words, got, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package hostcheck
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -17,6 +18,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/oneline"
@@ -37,7 +39,8 @@ const (
 	// abandonedAfter is how long after its certificate has expired a site counts as abandoned. An abandoned site is not
 	// reported as long as another certificate is valid.
 	abandonedAfter = 30 * 24 * time.Hour
-	// socketTimeout bounds the queries to HAProxy's stats socket, so that time is left for the other sources if it hangs.
+	// socketTimeout bounds the queries to HAProxy's stats socket and to the metadata service, so that time is left for the
+	// other sources if one of them hangs.
 	socketTimeout = 2 * time.Second
 )
 
@@ -47,29 +50,75 @@ var ErrExpired = errors.New("the certificate has expired")
 // errAbortHandshake ends a TLS handshake on purpose, as soon as the server has shown its certificate.
 var errAbortHandshake = errors.New("handshake aborted after the certificate was received")
 
-// CheckCertificates returns an error if a certificate that clients get from this machine has expired, or will expire
-// soon. named is what [FindSiteNames] has returned to root, or nil.
-func CheckCertificates(ctx context.Context, c *config.Config, named map[string]string) error {
-	names, anyValid := collectServerNames(ctx, c, named)
-	var worst, abandoned error
+// Certificates describes the certificates that clients get from this machine.
+type Certificates struct {
+	// State says whether any of them is valid. It is "" if no certificate was seen.
+	State fsm.CertificateState
+	// ValidUntil is a time until which at least one of them stays valid. It is zero if none is known to be valid.
+	ValidUntil time.Time
+	// Fault is not nil if a certificate has expired, or will expire soon.
+	Fault error
+}
+
+// InspectCertificates looks at the certificates that HAProxy lists, and at those that clients get from this machine's port
+// 443. named is what [FindSiteNames] has returned to root, or nil.
+func InspectCertificates(ctx context.Context, c *config.Config, named map[string]string) Certificates {
+	names, shown := collectServerNames(ctx, c, named)
+	var result Certificates
+	var abandoned, unreached error // about a retired site, and about a listed certificate that no connection has shown
+	expired := map[string]bool{}   // the certificates, in DER
+	inspect := func(at tlsEndpoint, site, file string) {
+		leaf, err := checkSiteCertificate(ctx, at, site, file)
+		inHealthCheck := site != "" && file == ""
+		if errors.Is(err, ErrExpired) {
+			expired[string(leaf.Raw)] = true
+		} else if leaf != nil && leaf.NotAfter.After(result.ValidUntil) {
+			result.ValidUntil = leaf.NotAfter
+		}
+		switch {
+		case err == nil:
+		case !inHealthCheck && time.Since(leaf.NotAfter) > abandonedAfter:
+			abandoned = err
+		case result.Fault == nil || errors.Is(err, ErrExpired):
+			result.Fault = err
+		}
+	}
 	for _, at := range findTLSEndpoints(ctx, c) {
 		for _, site := range slices.Sorted(maps.Keys(names)) {
-			inHealthCheck := site != "" && names[site] == ""
-			expiry, err := checkSiteCertificate(ctx, at, site, names[site])
-			switch {
-			case err == nil:
-				anyValid = anyValid || !expiry.IsZero()
-			case !inHealthCheck && time.Since(expiry) > abandonedAfter:
-				abandoned = err
-			case worst == nil || errors.Is(err, ErrExpired):
-				worst = err
+			inspect(at, site, names[site])
+		}
+		for _, file := range slices.Sorted(maps.Keys(shown)) {
+			switch leaf := shown[file]; {
+			case !result.ValidUntil.IsZero(): // One valid certificate is enough.
+			case len(expired) > 0 && isDueForRenewal(leaf, time.Now()): // It has been inspected above.
+			case len(expired) > 0: // Clients must really get it: HAProxy may use it only on another port, or towards a server.
+				for _, site := range listCertificateNames(leaf) {
+					inspect(at, site, file)
+				}
+			case time.Now().Before(leaf.NotAfter):
+				result.ValidUntil = leaf.NotAfter // This spares HAProxy a connection, which it would log.
+			case slices.Contains(c.Ports, httpsPort): // HAProxy may listen only at the floating IP, or expect the PROXY protocol.
+				unreached = checkExpiry(leaf, listCertificateNames(leaf)[0], httpsPort, time.Now())
 			}
 		}
 	}
-	if worst == nil && !anyValid {
-		return abandoned
+
+	hasNoOthers := func(haproxy *haproxycfg.Running) bool { return haproxy.CountCertificates() == len(expired) }
+	switch {
+	case !result.ValidUntil.IsZero():
+		result.State = fsm.CertificateValid
+		return result
+	case ctx.Err() != nil:
+		result.State = fsm.CertificateUnchecked
+	case len(expired) == 0 && unreached == nil:
+		// This machine has no certificate that buoy can see.
+	case len(shown) > 0, slices.ContainsFunc(findCheckedHAProxies(ctx, c), hasNoOthers):
+		result.State = fsm.CertificateExpired
+	default: // The expired certificates may belong to retired sites, next to sites whose names buoy does not know.
+		result.State = fsm.CertificateDoubtful
 	}
-	return worst
+	result.Fault = cmp.Or(result.Fault, abandoned, unreached)
+	return result
 }
 
 // CheckDefaultCertificate returns an error if clients that name no site get an expired certificate. The default
@@ -92,15 +141,16 @@ type tlsEndpoint struct {
 }
 
 // findTLSEndpoints returns where web clients of the floating IPs reach this machine. It returns nothing if clients use
-// neither port 80 nor 443, or if the metadata service does not answer, which other checks report. Port 80 counts because
-// the key ports often lists only the port of the health check.
+// neither port 80 nor 443. Port 80 counts because the key ports often lists only the port of the health check.
 func findTLSEndpoints(ctx context.Context, c *config.Config) (all []tlsEndpoint) {
 	if !slices.Contains(c.Ports, 80) && !slices.Contains(c.Ports, httpsPort) {
 		return nil
 	}
-	ips, err := wiring.LocalAddrs(ctx, c)
-	if err != nil {
-		return nil
+	limit, cancel := context.WithTimeout(ctx, socketTimeout)
+	defer cancel()
+	ips, err := wiring.LocalAddrs(limit, c)
+	if err != nil { // Other checks report that the metadata service fails. The balancer listens at the private address too.
+		ips = []netip.Addr{c.Node.Advertise.Addr()}
 	}
 	for _, ip := range ips {
 		if !network.IsOwn(ip) { // Only the holder has this address.
@@ -143,11 +193,10 @@ func detectTCPMode(ctx context.Context, c *config.Config, at netip.AddrPort) (pa
 // collectServerNames returns the server names whose certificates should be checked. Each name maps to the file in which
 // it was found, or to "" if it comes from a health check.
 //
-// If HAProxy lists its certificates on the stats socket, the names come from the certificates that are due for renewal,
-// and anyValid reports whether there are other certificates. Otherwise the names come from named, or from HAProxy's
-// configuration.
-func collectServerNames(ctx context.Context, c *config.Config, named map[string]string) (names map[string]string, anyValid bool) {
-	shown := map[string]*x509.Certificate{}
+// If HAProxy lists its certificates on the stats socket, shown has them by file, and the names come from those that are due
+// for renewal. Otherwise the names come from named, or from HAProxy's configuration.
+func collectServerNames(ctx context.Context, c *config.Config, named map[string]string) (names map[string]string, shown map[string]*x509.Certificate) {
+	shown = map[string]*x509.Certificate{}
 	limit, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
 	for _, check := range c.Checks {
@@ -157,12 +206,10 @@ func collectServerNames(ctx context.Context, c *config.Config, named map[string]
 	}
 	names = map[string]string{}
 	for _, file := range slices.Sorted(maps.Keys(shown)) {
-		if !isDueForRenewal(shown[file], time.Now()) {
-			anyValid = true
-			continue
-		}
-		for _, name := range listCertificateNames(shown[file]) {
-			names[name] = file
+		if isDueForRenewal(shown[file], time.Now()) {
+			for _, name := range listCertificateNames(shown[file]) {
+				names[name] = file
+			}
 		}
 	}
 	switch {
@@ -178,49 +225,57 @@ func collectServerNames(ctx context.Context, c *config.Config, named map[string]
 			names[site] = ""
 		}
 	}
-	return names, anyValid
+	return names, shown
 }
 
 // FindSiteNames returns the likely names of sites in HAProxy's files, each mapped to its file. If read is set, it also
 // reads the certificates, which only root may do. The daemon does not read them, because their files contain private
 // keys.
 func FindSiteNames(ctx context.Context, c *config.Config, read bool) map[string]string {
-	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
-	defer cancel()
 	names := map[string]string{}
-	for _, check := range c.Checks {
-		if check.HAProxy != nil {
-			pid, _ := healthcheck.QueryPID(ctx, check.HAProxy.Socket)
-			if haproxy, err := haproxycfg.FindByPID(pid); err == nil {
-				maps.Copy(names, haproxy.FindSiteNames(read))
-			}
-		}
+	for _, haproxy := range findCheckedHAProxies(ctx, c) {
+		maps.Copy(names, haproxy.FindSiteNames(read))
 	}
 	return names
 }
 
-// checkSiteCertificate returns when the certificate for site expires, and an error if it is due for renewal. It is no
+// findCheckedHAProxies returns the HAProxies that the health checks query, as far as their files can be read.
+func findCheckedHAProxies(ctx context.Context, c *config.Config) (all []*haproxycfg.Running) {
+	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
+	defer cancel()
+	for _, check := range c.Checks {
+		if check.HAProxy != nil {
+			pid, _ := healthcheck.QueryPID(ctx, check.HAProxy.Socket)
+			if haproxy, err := haproxycfg.FindByPID(pid); err == nil {
+				all = append(all, haproxy)
+			}
+		}
+	}
+	return all
+}
+
+// checkSiteCertificate returns the certificate for site, if any, and an error if it is due for renewal. It is no
 // error if nothing listens, because the health checks report that. file is where the name was found, or "". A name from a
 // file is only a guess, so it is no error either if the server has no certificate for that name.
-func checkSiteCertificate(ctx context.Context, at tlsEndpoint, site, file string) (expiry time.Time, err error) {
+func checkSiteCertificate(ctx context.Context, at tlsEndpoint, site, file string) (*x509.Certificate, error) {
 	leaf, refused := fetchCertificate(ctx, at, site)
 	matches := leaf != nil && (site == "" || leaf.VerifyHostname(serverNameFor(site)) == nil)
 	switch {
 	case refused && site != "" && file == "":
-		return expiry, remedy.Add(fmt.Errorf("port %d refuses clients of %s: it has no certificate with this name", at.Port(), oneline.Of(site)),
+		return nil, remedy.Add(fmt.Errorf("port %d refuses clients of %s: it has no certificate with this name", at.Port(), oneline.Of(site)),
 			`add one to haproxy.cfg, and reload: %s`, reloadHAProxy)
 	case leaf == nil, !matches && file != "":
-		return expiry, nil
+		return nil, nil
 	case site == "":
 		site = leaf.DNSNames[0] + " (for clients that name no site)"
 	case !matches:
 		site = leaf.DNSNames[0]
 	}
-	err = checkExpiry(leaf, site, at.Port(), time.Now())
+	err := checkExpiry(leaf, site, at.Port(), time.Now())
 	if err != nil && file != "" {
 		err = fmt.Errorf("%s: %w", oneline.Of(file), err)
 	}
-	return leaf.NotAfter, err
+	return leaf, err
 }
 
 // fetchCertificate returns the certificate that clients of site get, or nil if they get no certificate. refused means

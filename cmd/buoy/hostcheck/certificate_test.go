@@ -143,12 +143,12 @@ func TestCertificatesOfSites(t *testing.T) {
 				}
 			}
 			c := serve(t, dir, "operator", "ssl "+test.words)
-			want(CheckCertificates(t.Context(), c, none), test.found)
+			want(InspectCertificates(t.Context(), c, none).Fault, test.found)
 			c = serve(t, dir, "user", "ssl "+test.words)
-			want(CheckCertificates(t.Context(), c, FindSiteNames(t.Context(), c, true)), test.found)
-			want(CheckCertificates(t.Context(), c, nil), test.found)
+			want(InspectCertificates(t.Context(), c, FindSiteNames(t.Context(), c, true)).Fault, test.found)
+			want(InspectCertificates(t.Context(), c, nil).Fault, test.found)
 			c.Checks = append(c.Checks, config.Check{HTTP: &config.HTTPCheck{Request: config.Request{ServerName: "shop.example.com"}}})
-			want(CheckCertificates(t.Context(), c, none), test.checked)
+			want(InspectCertificates(t.Context(), c, none).Fault, test.checked)
 		})
 	}
 }
@@ -159,7 +159,7 @@ func TestCertificateOfAnAddress(t *testing.T) {
 	write(t, file, -1)
 	for level, where := range map[string]string{"operator": file + ": ", "user": ""} {
 		c := serve(t, t.TempDir(), level, "ssl crt "+file)
-		wantError(t, CheckCertificates(t.Context(), c, none),
+		wantError(t, InspectCertificates(t.Context(), c, none).Fault,
 			fmt.Sprintf("%sthe certificate of 203.0.113.10 (for clients that name no site) on port %d expired on %s", where, httpsPort, time.Now().UTC().AddDate(0, 0, -1).Format(time.DateOnly)), renew)
 	}
 }
@@ -173,7 +173,7 @@ func TestFileNameIsCleaned(t *testing.T) {
 	write(t, filepath.Join(dir, "www.example.com"), -1)
 	for _, level := range []string{"operator", "user"} {
 		c := serve(t, dir, level, "ssl strict-sni crt DIR")
-		if err := CheckCertificates(t.Context(), c, nil); !errors.Is(err, ErrExpired) || !strings.Contains(err.Error(), "/a b c d/www.example.com: ") {
+		if err := InspectCertificates(t.Context(), c, nil).Fault; !errors.Is(err, ErrExpired) || !strings.Contains(err.Error(), "/a b c d/www.example.com: ") {
 			t.Errorf("%s: %q", level, err)
 		}
 	}
@@ -186,15 +186,15 @@ func TestDefaultCertificate(t *testing.T) {
 	write(t, filepath.Join(dir, "www.example.com"), 60)
 	end := time.Now().UTC().AddDate(0, 0, -300).Format(time.DateOnly)
 	c := serve(t, dir, "user", "ssl crt DIR")
-	wantError(t, CheckCertificates(t.Context(), c, none), fmt.Sprintf("the certificate of old.example.com (for clients that name no site) on port %d expired on %s", httpsPort, end), renew)
+	wantError(t, InspectCertificates(t.Context(), c, none).Fault, fmt.Sprintf("the certificate of old.example.com (for clients that name no site) on port %d expired on %s", httpsPort, end), renew)
 	wantError(t, CheckDefaultCertificate(t.Context(), c), "clients that name no site get the certificate of old.example.com, which expired on "+end,
 		`name a valid one first in the bind line or the ssl-f-use lines of haproxy.cfg, and reload: "sudo systemctl reload haproxy"`)
 	c = serve(t, dir, "user", "ssl crt DIR/www.example.com crt DIR")
-	if err := errors.Join(CheckCertificates(t.Context(), c, none), CheckDefaultCertificate(t.Context(), c)); err != nil {
+	if err := errors.Join(InspectCertificates(t.Context(), c, none).Fault, CheckDefaultCertificate(t.Context(), c)); err != nil {
 		t.Errorf("after the remedy: %v", err)
 	}
 	httpsPort = testutil.FreePort(t).Port()
-	if err := errors.Join(CheckCertificates(t.Context(), c, none), CheckDefaultCertificate(t.Context(), c)); err != nil {
+	if err := errors.Join(InspectCertificates(t.Context(), c, none).Fault, CheckDefaultCertificate(t.Context(), c)); err != nil {
 		t.Errorf("nobody listens: %v", err)
 	}
 }
@@ -212,7 +212,7 @@ func TestServersAreLeftAlone(t *testing.T) {
 			defer server.Close()
 			c := serve(t, "", "user", words+"\n mode tcp\n default_backend app\nbackend app\n mode tcp\n server a "+server.Addr().String())
 			for range 10 {
-				err = errors.Join(CheckCertificates(t.Context(), c, none), CheckDefaultCertificate(t.Context(), c))
+				err = errors.Join(InspectCertificates(t.Context(), c, none).Fault, CheckDefaultCertificate(t.Context(), c))
 				if errors.Is(err, ErrExpired) != (words != "") {
 					t.Errorf("found %v", err)
 				}

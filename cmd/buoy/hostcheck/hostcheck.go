@@ -23,12 +23,10 @@ type Check struct {
 // Interval is the time between two runs of a Check in the daemon.
 const Interval = 5 * time.Minute
 
-// Checks returns the checks for what changes slowly. Which checks there are depends only on the provider of c.
+// Checks returns the checks for what changes slowly, apart from [InspectCertificates]. Which checks there are depends only on
+// the provider of c.
 func Checks(c *config.Config) []Check {
-	checks := []Check{
-		{view.Disk, checkDisk},
-		{view.Certificate, func(ctx context.Context, c *config.Config) error { return CheckCertificates(ctx, c, nil) }},
-	}
+	checks := []Check{{view.Disk, checkDisk}}
 	if c.Provider.Cloud != nil {
 		checks = append(checks, Check{view.DNS, checkAPIResolves}, Check{view.Clock, checkClock})
 	}

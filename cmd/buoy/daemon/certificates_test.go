@@ -1,0 +1,103 @@
+package daemon
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// watchedBalancer is a HAProxy with one certificate, and the watcher of its daemon.
+type watchedBalancer struct {
+	*testing.T
+	watcher          certificateWatcher
+	loadedAt, expiry time.Time
+	timesOut         bool // inspections get no answer
+	inspections      int
+}
+
+// startWatchedBalancer starts a HAProxy whose certificate is valid for this long.
+func startWatchedBalancer(t *testing.T, validFor time.Duration) *watchedBalancer {
+	t.Helper()
+	b := &watchedBalancer{T: t}
+	b.watcher.wake = make(chan struct{}, 1)
+	b.reload(validFor)
+	return b
+}
+
+func (b *watchedBalancer) reload(validFor time.Duration) {
+	b.loadedAt, b.expiry = time.Now(), time.Now().Add(validFor)
+}
+
+// reports checks that the watcher has this state for so many seconds. Inspections run only when it requests them.
+func (b *watchedBalancer) reports(want fsm.CertificateState, seconds int) {
+	b.Helper()
+	for second := range seconds {
+		if got := b.watcher.refreshState(b.loadedAt); got != want {
+			b.Fatalf("after %d of %d s, the state is %q, want %q", second, seconds, got, want)
+		}
+		select {
+		case <-b.watcher.wake:
+			b.inspections++
+			b.watcher.record(time.Now(), b.inspect())
+		default:
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+func (b *watchedBalancer) inspect() hostcheck.Certificates {
+	switch {
+	case b.timesOut:
+		return hostcheck.Certificates{State: fsm.CertificateUnchecked}
+	case time.Now().Before(b.expiry):
+		return hostcheck.Certificates{State: fsm.CertificateValid, ValidUntil: b.expiry}
+	}
+	return hostcheck.Certificates{State: fsm.CertificateExpired}
+}
+
+// TestCertificateExpiresAndIsRenewed: both changes count only after fsm.BrokenAfter, in which the other balancers notice them too.
+func TestCertificateExpiresAndIsRenewed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := startWatchedBalancer(t, 59500*time.Millisecond)
+		b.reports(fsm.CertificateUnchecked, 1)
+		b.reports(fsm.CertificateValid, 59)
+		b.reports(fsm.CertificateUnchecked, 1)
+		b.reports(fsm.CertificateDoubtful, 5)
+		b.reports(fsm.CertificateExpired, 60)
+		if b.inspections != 3 {
+			t.Errorf("%d inspections, want one at the start, one at the expiry, and one to confirm that", b.inspections)
+		}
+
+		b.reload(-time.Hour)
+		b.reports(fsm.CertificateExpired, 10)
+
+		b.reload(time.Hour)
+		b.reports(fsm.CertificateExpired, 1)
+		b.reports(fsm.CertificateDoubtful, 5)
+		b.reports(fsm.CertificateValid, 10)
+	})
+}
+
+// TestCertificateOfANewProcess: a valid certificate says nothing about the next process, and a failed inspection is repeated soon.
+func TestCertificateOfANewProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := startWatchedBalancer(t, time.Hour)
+		b.reports(fsm.CertificateUnchecked, 1)
+		b.reports(fsm.CertificateValid, 10)
+
+		b.reload(time.Hour)
+		b.timesOut = true
+		b.reports(fsm.CertificateUnchecked, 1)
+		b.timesOut = false
+		b.reports(fsm.CertificateUnchecked, 5)
+		b.reports(fsm.CertificateValid, 10)
+
+		b.reload(-time.Hour)
+		b.reports(fsm.CertificateUnchecked, 1)
+		b.reports(fsm.CertificateDoubtful, 5)
+		b.reports(fsm.CertificateExpired, 1)
+	})
+}
