@@ -124,7 +124,11 @@ func (s Status) backendFindings() (found []Finding) {
 				"add a bind line to haproxy.cfg, or correct ports in buoy.yaml")
 		}
 		for _, m := range s.Members {
-			if lacking := v.Lacking[m.RaftID]; len(lacking) > 0 {
+			lacking := v.Lacking[m.RaftID]
+			if m.Report.Certificate() == fsm.CertificateExpired { // The member's own warning says why it cannot serve this port.
+				lacking = slices.DeleteFunc(slices.Clone(lacking), func(name string) bool { return name == fsm.HTTPSPort })
+			}
+			if len(lacking) > 0 {
 				add(m.ID, fmt.Sprintf("%s cannot serve %s, which clients use", m.ID, fsm.ListBackends(lacking)),
 					fmt.Sprintf("compare haproxy.cfg and the state of the servers there with those on %s", ip.Holder))
 			}

@@ -1,11 +1,16 @@
 package view
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
 
 // clientsFinding returns why the clients of ip are not served, what happens to the address, and what to do. The result is false if
 // they are served, as far as is known.
 func (s Status) clientsFinding(ip Address, holder Member) (Finding, bool) {
 	var f Finding
+	certificate, warnsOfCertificate := s.findFinding(holder.ID, Certificate)
 	switch v := ip.Verdict; {
 	case ip.awaitsFirstAnswer():
 		f = NewFinding(ClientsCutOff, "the address was unreachable before the failover, and has not answered a probe since").About(holder.ID)
@@ -23,11 +28,20 @@ func (s Status) clientsFinding(ip Address, holder Member) (Finding, bool) {
 		f = s.findCauseOfFault(holder).withCode(HolderDown)
 		// If HAProxy runs, then one of the operator's own checks has failed, and buoy does not know what that means for clients.
 		f.IsUncertain = holder.State != StateUnreachable && holder.Report.Service != nil && !v.Dead && holder.Report.WorstCheck().Cause == ""
+	case holder.Report.Certificate() == fsm.CertificateExpired && warnsOfCertificate: // The warning names a certificate.
+		f = certificate.addSentence("No valid certificate is left there, so clients fail unless a CDN accepts the expired one")
+		f.Health, f.IsUncertain, f.Topic = HealthDegraded, true, TopicServers
 	default:
 		return f, false
 	}
 	return s.addOutlook(f.At(ip.IP), ip, holder), true
 }
+
+// concernsClientErrors reports whether f says that clients reach the balancer of a holder, and are not served there.
+func (f Finding) concernsClientErrors() bool { return f.Code == NoServer || f.IsRedCertificate() }
+
+// IsRedCertificate reports whether f says that a holder has no valid certificate left.
+func (f Finding) IsRedCertificate() bool { return f.Code == Certificate && f.Health == HealthDegraded }
 
 // addOutlook returns f, which says why the clients of ip fail, with a sentence on whether and when the address moves.
 func (s Status) addOutlook(f Finding, ip Address, holder Member) Finding {
@@ -43,9 +57,9 @@ func (s Status) addOutlook(f Finding, ip Address, holder Member) Finding {
 		return f.addSentence("The other balancers are unreachable too")
 	case ip.CutOff != "" && !ip.Reach.MoveMayHelp:
 		return s.offerTransfer(f.addSentence("The fault seems to be upstream, so the address stays").WithAdvice(adviceOnBlockedAddress), ip, "")
-	case f.Code == NoServer && ip.Verdict.Alternative != "":
+	case f.concernsClientErrors() && ip.Verdict.Alternative != "":
 		return s.explainAlternative(f, ip, holder)
-	case f.Code == NoServer:
+	case f.concernsClientErrors():
 		return f.addSentence("So far, no other balancer is known to do better")
 	case ip.Wait != nil:
 		return s.offerTransfer(f.addSentence("%s", s.describeWait(ip)), ip, "")

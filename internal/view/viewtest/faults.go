@@ -32,6 +32,7 @@ func Faults(now time.Time, provider string) map[string]view.Status {
 			stopHAProxy(s, 0)
 			s.Members[0].Bridge = &view.Bridge{Target: "lb2", Connections: 12}
 		},
+		"expired":      expireCertificates,
 		"cut off":      cutOffClients,
 		"cannot claim": func(s *view.Status) { s.Members[1].Report.ClaimFault = "permission denied" },
 		"no leader":    loseMajority,
@@ -87,6 +88,19 @@ func breakBackends(s *view.Status) {
 	s.Backends.InUse[1].Balancers["lb3"], s.Backends.InUse[2].Balancers["lb3"] = placement.AbilityCannot, placement.AbilityBackup
 	s.Backends.More = 52
 	s.AddVerdicts([]placement.Verdict{{Holder: "lb1-x", Lacking: map[string][]string{"lb3-x": {"shop", "api"}}}})
+}
+
+// expireCertificates leaves only lb2 with a valid certificate. The holder's priority keeps the address there.
+func expireCertificates(s *view.Status) {
+	for _, m := range []*view.Member{&s.Members[0], &s.Members[2]} {
+		m.Report.Service = &fsm.Service{Certificate: fsm.CertificateExpired}
+		fact := m.ID + ": the certificate of www.example.com on port 443 expired on 2026-12-21"
+		s.Findings = append(s.Findings, view.NewFinding(view.Certificate, fact).Advise("renew it").About(m.ID))
+	}
+	s.Members[0].Priority, s.Members[0].Report.Priority = 150, 150
+	s.AddVerdicts([]placement.Verdict{{
+		Holder: "lb1-x", Rank: 130, Alternative: "lb2", Reason: fsm.Reason{Rank: 105}, Lacking: map[string][]string{"lb3-x": {fsm.HTTPSPort}},
+	}})
 }
 
 func cutOffClients(s *view.Status) {
