@@ -16,6 +16,7 @@ var typists = map[string]string{
 	"command.md: #!/bin/sh":                "assigner/command/keepalived_test.go",
 	"command.md: buoy assign 203.0.113.10": "cmd/buoy/testdata/full/assign.txtar",
 	"from-keepalived.md: # on lb":          "test/systemd/migration_test.go",
+	"https.md: s":                          "test/systemd/letsencrypt_test.go",
 	"by-hand.md: for n in":                 "test/systemd/service_test.go",
 	"by-hand.md: make deb":                 "test/systemd/service_test.go",
 	"by-hand.md: sha256sum":                "test/systemd/package_test.go",
