@@ -132,7 +132,10 @@ func TestHistoryCertificatesMoveNothing(t *testing.T) {
 		m.installCertificate("www", end.Add(time.Duration(i)*time.Second))
 	}
 	lb1.findsExpiredHolder()
-	lb1.run("buoy status; buoy status --check || test $? = 2")
+	lb1.run("buoy status; buoy status --check && exit 1 || test $? = 2")
+	if out := lb1.try("buoy doctor || echo fails"); !strings.Contains(out, "of www.example.com") || !strings.HasSuffix(out, "fails\n") {
+		t.Errorf("the doctor does not object to the certificate:\n%s", out)
+	}
 	lb2.run("systemctl restart buoy")
 	lb3.run("systemctl restart haproxy")
 	s.staysAt("lb1", 1)

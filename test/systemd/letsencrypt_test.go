@@ -49,7 +49,7 @@ func TestLetsEncrypt(t *testing.T) {
 		t.Errorf("the bridge has not served until the move:\n%s", history)
 	}
 	lb1.run("certbot renew --force-renewal --no-random-sleep-on-renew")
-	lb1.run("! systemctl is-active haproxy; systemctl start haproxy")
+	lb1.run("if systemctl is-active haproxy; then exit 1; fi; systemctl start haproxy")
 	s.isGreen()
 	s.renewEverywhere(client, s.awaitAddressAt("lb2", "lb3"))
 
@@ -167,7 +167,10 @@ func (m *machine) renewCertificate() {
 func (s *scene) checkSecondSite(page httpsPage, client *verifyingClient) {
 	s.t.Helper()
 	lb1 := s.machines[0]
-	lb1.run(strings.Replace(page.obtain, "www.example.com", "shop.example.com", 1))
+	// certbot on lb1 already has a certificate for that site, without the hook.
+	obtain := strings.Replace(strings.TrimSpace(page.obtain), "www.example.com", "shop.example.com", 1)
+	lb1.run(regexp.MustCompile(`--deploy-hook \S+`).ReplaceAllString(obtain, "") + "; test ! -e /etc/haproxy/certs/shop.example.com.pem")
+	lb1.run(obtain + " --force-renewal; grep deploy-to-haproxy /etc/letsencrypt/renewal/shop.example.com.conf")
 	client.mayFail(func() {
 		for _, m := range s.machines {
 			m.replace("/etc/buoy/buoy.yaml", "\nchecks:\n", "\n"+page.weightedCheck)
