@@ -126,6 +126,10 @@ func successorSick(ctx context.Context, s *Scene) error {
 
 // successorDead has the next balancer fail unnoticed, just before the holder does.
 func successorDead(ctx context.Context, s *Scene) error {
+	// The balancer must first have reported the backends that clients use, or it would rank last for that reason.
+	if err := s.settled(ctx); err != nil {
+		return err
+	}
 	s.Others[0].HangDaemon()
 	s.Others[0].KillHAProxy()
 	if err := pause(ctx, time.Second); err != nil {
