@@ -64,6 +64,7 @@ type Certificates struct {
 // 443. named is what [FindSiteNames] has returned to root, or nil.
 func InspectCertificates(ctx context.Context, c *config.Config, named map[string]string) Certificates {
 	names, shown := collectServerNames(ctx, c, named)
+	listed := slices.Collect(maps.Values(shown))
 	var result Certificates
 	var abandoned, unreached error // about a retired site, and about a listed certificate that no connection has shown
 	expired := map[string]bool{}   // the certificates, in DER
@@ -90,15 +91,16 @@ func InspectCertificates(ctx context.Context, c *config.Config, named map[string
 		for _, file := range slices.Sorted(maps.Keys(shown)) {
 			switch leaf := shown[file]; {
 			case !result.ValidUntil.IsZero(): // One valid certificate is enough.
-			case len(expired) > 0 && isDueForRenewal(leaf, time.Now()): // It has been inspected above.
-			case len(expired) > 0: // Clients must really get it: HAProxy may use it only on another port, or towards a server.
+			case hasExpired(leaf):
+				if slices.Contains(c.Ports, httpsPort) { // HAProxy may listen only at the floating IP, or expect the PROXY protocol.
+					unreached = checkExpiry(leaf, listCertificateNames(leaf)[0], httpsPort, time.Now())
+				}
+			case len(expired) == 0 && !slices.ContainsFunc(listed, hasExpired):
+				result.ValidUntil = leaf.NotAfter // This spares HAProxy a connection, which it would log.
+			default: // Clients must really get this certificate: HAProxy may use it only on another port, or towards a server.
 				for _, site := range listCertificateNames(leaf) {
 					inspect(at, site, file)
 				}
-			case time.Now().Before(leaf.NotAfter):
-				result.ValidUntil = leaf.NotAfter // This spares HAProxy a connection, which it would log.
-			case slices.Contains(c.Ports, httpsPort): // HAProxy may listen only at the floating IP, or expect the PROXY protocol.
-				unreached = checkExpiry(leaf, listCertificateNames(leaf)[0], httpsPort, time.Now())
 			}
 		}
 	}
@@ -112,6 +114,8 @@ func InspectCertificates(ctx context.Context, c *config.Config, named map[string
 		result.State = fsm.CertificateUnchecked
 	case len(expired) == 0 && unreached == nil:
 		// This machine has no certificate that buoy can see.
+	case len(expired) == 0 && slices.ContainsFunc(listed, func(leaf *x509.Certificate) bool { return !hasExpired(leaf) }):
+		result.State = fsm.CertificateDoubtful // Without a connection, nothing shows which of the listed certificates clients get.
 	case len(shown) > 0, slices.ContainsFunc(findCheckedHAProxies(ctx, c), hasNoOthers):
 		result.State = fsm.CertificateExpired
 	default: // The expired certificates may belong to retired sites, next to sites whose names buoy does not know.
@@ -319,6 +323,8 @@ func listCertificateNames(leaf *x509.Certificate) []string {
 
 // serverNameFor returns a server name that a client of site may send. For *.example.com, it is a name below example.com.
 func serverNameFor(site string) string { return strings.Replace(site, "*", "buoy", 1) }
+
+func hasExpired(leaf *x509.Certificate) bool { return !time.Now().Before(leaf.NotAfter) }
 
 // isDueForRenewal reports whether a certificate has expired, or should have been renewed by now.
 func isDueForRenewal(leaf *x509.Certificate, now time.Time) bool {

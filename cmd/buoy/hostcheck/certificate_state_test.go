@@ -101,3 +101,21 @@ func TestCertificatesWithoutMetadata(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// TestListOfExpiredAndValidCertificates: a valid certificate next to an expired one counts only if a connection shows that clients
+// get it. Otherwise each standby would seem better than a holder with the same files, and the address would keep moving.
+func TestListOfExpiredAndValidCertificates(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "expired.example.com"), -1)
+	write(t, filepath.Join(dir, "valid.example.com"), 60)
+	for words, want := range map[string]fsm.CertificateState{
+		"accept-proxy ssl crt DIR/expired.example.com\nfrontend stats\n bind OTHER ssl crt DIR/valid.example.com": fsm.CertificateDoubtful,
+		"ssl crt DIR/valid.example.com\nfrontend stats\n bind OTHER ssl crt DIR/expired.example.com":              fsm.CertificateValid,
+	} {
+		c := serve(t, dir, "operator", strings.Replace(words, "OTHER", testutil.FreePort(t).String(), 1))
+		c.Ports = []uint16{httpsPort}
+		if got := InspectCertificates(t.Context(), c, nil); got.State != want || (got.Fault == nil) != (want == fsm.CertificateValid) {
+			t.Errorf("%s: %+v, want the state %q", words, got, want)
+		}
+	}
+}
