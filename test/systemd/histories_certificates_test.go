@@ -96,7 +96,7 @@ func (s *scene) playExpiryOnTheHolder() {
 	s.setUpHTTPS()
 	lb1, lb2 := s.machines[0], s.machines[1]
 	moves := len(lb1.readMoves())
-	for _, m := range s.machines {
+	for _, m := range slices.Backward(s.machines) { // The holder comes last, in case this takes longer than its certificate lasts.
 		if m != lb2 {
 			m.installCertificate("www", time.Now().Add(10*time.Second))
 		}
@@ -128,7 +128,7 @@ func TestHistoryCertificatesMoveNothing(t *testing.T) {
 
 	// All certificates expire, that of the holder first.
 	end := time.Now().Add(10 * time.Second)
-	for i, m := range s.machines {
+	for i, m := range slices.Backward(s.machines) { // The holder is reloaded last, in case that happens only after the end.
 		m.installCertificate("www", end.Add(time.Duration(i)*time.Second))
 	}
 	lb1.findsExpiredHolder()
