@@ -20,7 +20,8 @@ func (v *View) compareCertificates() {
 	best := 0
 	for _, c := range v.Members {
 		port := c.findHTTPSPort()
-		mayServe := isEligible(c) || c.Report.OnlyHangs() // A hang may end before it is worth a move to an expired certificate.
+		// A member that hangs counts too, so that a short hang does not send the address to an expired certificate.
+		mayServe := isEligible(c) || c.Report.OnlyHangs()
 		if mayServe && port.State != fsm.BackendBroken && (port.Proven || c.Report.Certificate() != "") {
 			best = max(best, rank(c))
 		}

@@ -59,8 +59,8 @@ func (w *certificateWatcher) refreshState(loadedAt time.Time) fsm.CertificateSta
 	switch {
 	case isSettling:
 		return fsm.CertificateDoubtful
-	case isOutdated && (w.last.State == fsm.CertificateValid || w.last.State == ""): // A reload alone clears no suspicion.
-		return fsm.CertificateUnchecked
+	case isOutdated && (w.last.State == fsm.CertificateValid || w.last.State == ""):
+		return fsm.CertificateUnchecked // An expired or doubtful state lasts through a reload, until an inspection ends it.
 	}
 	return w.last.State
 }

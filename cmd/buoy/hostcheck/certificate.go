@@ -36,9 +36,9 @@ const (
 	// renewalPeriod is how long before it expires a certificate should have been renewed. For a short-lived certificate, the
 	// period is a tenth of its lifetime.
 	renewalPeriod = 10 * 24 * time.Hour
-	// abandonedAfter is how long after its certificate has expired a site counts as abandoned. An abandoned site is not
+	// retiredAfter is how long after its certificate has expired a site counts as retired. A retired site is not
 	// reported as long as another certificate is valid.
-	abandonedAfter = 30 * 24 * time.Hour
+	retiredAfter = 30 * 24 * time.Hour
 	// socketTimeout bounds the queries to HAProxy's stats socket and to the metadata service, so that time is left for the
 	// other sources if one of them hangs.
 	socketTimeout = 2 * time.Second
@@ -66,8 +66,8 @@ func InspectCertificates(ctx context.Context, c *config.Config, named map[string
 	names, shown := collectServerNames(ctx, c, named)
 	listed := slices.Collect(maps.Values(shown))
 	var result Certificates
-	var abandoned, unreached error // about a retired site, and about a listed certificate that no connection has shown
-	expired := map[string]bool{}   // the certificates, in DER
+	var retired, unreached error // about a retired site, and about a listed certificate that no connection has shown
+	expired := map[string]bool{} // the certificates, in DER
 	inspect := func(at tlsEndpoint, site, file string) {
 		leaf, err := checkSiteCertificate(ctx, at, site, file)
 		inHealthCheck := site != "" && file == ""
@@ -78,8 +78,8 @@ func InspectCertificates(ctx context.Context, c *config.Config, named map[string
 		}
 		switch {
 		case err == nil:
-		case !inHealthCheck && time.Since(leaf.NotAfter) > abandonedAfter:
-			abandoned = err
+		case !inHealthCheck && time.Since(leaf.NotAfter) > retiredAfter:
+			retired = err
 		case result.Fault == nil || errors.Is(err, ErrExpired):
 			result.Fault = err
 		}
@@ -121,12 +121,12 @@ func InspectCertificates(ctx context.Context, c *config.Config, named map[string
 	default: // The expired certificates may belong to retired sites, next to sites whose names buoy does not know.
 		result.State = fsm.CertificateDoubtful
 	}
-	result.Fault = cmp.Or(result.Fault, abandoned, unreached)
+	result.Fault = cmp.Or(result.Fault, retired, unreached)
 	return result
 }
 
 // CheckDefaultCertificate returns an error if clients that name no site get an expired certificate. The default
-// certificate may belong to an abandoned site, while the certificates of all other sites are valid.
+// certificate may belong to a retired site, while the certificates of all other sites are valid.
 func CheckDefaultCertificate(ctx context.Context, c *config.Config) error {
 	for _, at := range findTLSEndpoints(ctx, c) {
 		if leaf, _ := fetchCertificate(ctx, at, ""); leaf != nil && time.Now().After(leaf.NotAfter) {
