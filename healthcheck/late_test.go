@@ -36,9 +36,14 @@ func TestOneTimeoutIsNeverCertain(t *testing.T) {
 				return hangs == 2
 			})
 			h.signal(pid, syscall.SIGCONT)
-			if r := checkOnce(c, time.Minute); r.State != Healthy || !strings.Contains(r.Output, "raise timeout") {
-				t.Errorf("the same process answers again: %+v", r)
-			}
+			// The table of backends may be overdue at first, because a check waits only a moment for it.
+			testutil.Eventually(h.t, "the same process to be healthy, with a hint about its pause", func() bool {
+				r := checkOnce(c, time.Minute)
+				if r.State == HardFailure {
+					t.Fatalf("the same process answers again: %+v", r)
+				}
+				return r.State == Healthy && strings.Contains(r.Output, "raise timeout")
+			})
 		})
 	}
 }
