@@ -54,7 +54,7 @@ func TestAnotherToken(t *testing.T) {
 	m.write("/root/weak", weakToken+"\n")
 	m.run("apt install ./buoy_*.deb")
 	m.needsASite()
-	if out := m.try("buoy setup --yes --token-file weak 2>&1"); !strings.Contains(out, "the token lacks the scope reserved_ip:update; write another token into /etc/buoy/do-token") {
+	if out := m.try("buoy setup --yes --token-file weak 2>&1"); !strings.Contains(out, "the token lacks the scope reserved_ip:update; install another token with") {
 		t.Errorf("setup does not say what the token lacks:\n%s", out)
 	}
 	if out := m.types("sudo buoy setup", apiToken); !strings.Contains(out, "This remains:") || !strings.Contains(out, "sudo buoy invite") {

@@ -33,6 +33,9 @@ func (s *Setup) Bridge(ctx context.Context) error {
 	if errors.Is(err, errStopped) {
 		return remedy.Add(errStopped, `start it with "sudo buoy setup", then try again`)
 	}
+	if err == nil {
+		err = s.rotateToken(ctx, m)
+	}
 	if err != nil {
 		return err
 	}

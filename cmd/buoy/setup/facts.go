@@ -27,7 +27,7 @@ type machineFacts struct {
 	name    string
 	private netip.Addr
 	haproxy *haproxycfg.Running // nil on a witness
-	config  *config.Config      // of buoy.yaml; nil if nobody has written it yet
+	config  *config.Config      // of buoy.yaml, or of the plan that writes that file; nil until there is either
 	status  *view.Status        // of the daemon; nil if it does not run
 }
 

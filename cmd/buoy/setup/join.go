@@ -68,13 +68,6 @@ func (s *Setup) planJoin(ctx context.Context, m *machineFacts) (*plan, error) {
 			return nil, err
 		}
 	}
-	if answer.NoToken {
-		a, err := s.openAccount(ctx, m)
-		if err != nil {
-			return nil, err
-		}
-		s.planTokenFile(p, m, a)
-	}
 	shared := answer.Config
 	if m.haproxy != nil && s.keepalivedRuns(ctx) {
 		c, err := convertKeepalivedConf(m)
@@ -83,7 +76,17 @@ func (s *Setup) planJoin(ctx context.Context, m *machineFacts) (*plan, error) {
 		}
 		shared = appendPriority(shared, c)
 	}
-	return p, p.composeFiles(ctx, s, m, shared)
+	if err := p.composeFiles(ctx, s, m, shared); err != nil {
+		return nil, err
+	}
+	if !answer.NoToken {
+		return p, s.planNewToken(ctx, m, p)
+	}
+	a, err := s.openAccount(ctx, m)
+	if err == nil {
+		s.planTokenFile(p, m, a)
+	}
+	return p, err
 }
 
 func (m *machineFacts) configRole() string {

@@ -45,6 +45,7 @@ type Machine struct {
 	systemctl     func(ctx context.Context, args ...string) error
 	canDaemonRead func(path string) bool
 	unitDir       string // where systemd finds the operator's additions to units
+	credentialDir string // where systemd puts the credentials of the running daemon
 	runDoctor     func(ctx context.Context, config string) ([]doctor.Finding, error)
 	runRecover    func(ctx context.Context, config string) error
 
@@ -64,7 +65,7 @@ func ThisMachine() Machine {
 		findDaemonUID: findDaemonUID, systemctl: runSystemctl, unitDir: "/etc/systemd/system", runDoctor: runDoctor, runRecover: runRecover,
 		findHAProxy: findRunningHAProxy, explainStart: haproxycfg.ExplainFailedStart, canDaemonOpen: canDaemonOpen, canDaemonRead: canDaemonRead,
 		findCloud:     func(ctx context.Context) (clouds.Cloud, assigner.Place, bool) { return wiring.FindCloud(ctx, "") },
-		findInterface: findInterface, findHolder: findHolderOnLink, checkListen: peernet.CheckListen,
+		findInterface: findInterface, findHolder: findHolderOnLink, checkListen: peernet.CheckListen, credentialDir: "/run/credentials/buoy.service",
 	}
 }
 

@@ -267,7 +267,7 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 	}
 	s.Machine = Machine{
 		findDaemonUID: func(bool) (int, error) { return os.Getuid(), nil },
-		systemctl:     f.systemctl, unitDir: f.dir, runDoctor: f.examine, findHAProxy: f.findHAProxy,
+		systemctl:     f.systemctl, unitDir: f.dir, credentialDir: f.path("credentials"), runDoctor: f.examine, findHAProxy: f.findHAProxy,
 		canDaemonRead: func(string) bool { return true },
 		explainStart:  func(context.Context, time.Time) string { return "unknown keyword 'bnd'" },
 		canDaemonOpen: func(socket string) bool {

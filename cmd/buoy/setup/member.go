@@ -25,6 +25,9 @@ func (s *Setup) repairMember(ctx context.Context, m *machineFacts) error {
 	if err := s.checkSameCluster(ctx, m); err != nil {
 		return err
 	}
+	if err := s.rotateToken(ctx, m); err != nil {
+		return err
+	}
 	if _, hasLostVoter := m.status.FindLostVoter(); !hasLostVoter {
 		_ = s.awaitStatus(ctx, electionTimeout, "waiting until this node has caught up", isCaughtUp) // The doctor reports a failure.
 	}

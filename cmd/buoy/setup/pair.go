@@ -107,6 +107,9 @@ func (s *Setup) pairMember(ctx context.Context, m *machineFacts) error {
 		return err
 	}
 	edited, err := s.planPairKey(m)
+	if err == nil {
+		err = s.rotateToken(ctx, m)
+	}
 	switch {
 	case err != nil || s.Print:
 		return err

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/buoy-lb/buoy/internal/atomicfile"
+	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -62,30 +62,20 @@ func findWriteProblem(v view.Status) string {
 	return ""
 }
 
-// replaceToken prompts for another API token, and restarts the daemon with it.
+// replaceToken prompts for another API token, and installs it.
 func (s *Setup) replaceToken(ctx context.Context, m *machineFacts, refusal string) error {
-	path := s.pathBesideConfig(m.cloud.TokenFile)
-	if m.config != nil && m.config.Provider.Cloud != nil {
-		path = m.config.Provider.Cloud.TokenFile
-	}
 	cannot := fmt.Errorf("this machine cannot move the address: %s", refusal)
-	if !m.cloud.HasToken() {
+	if s.explainUnusedToken(m) != "" {
 		return remedy.Add(cannot, `see what is missing with "sudo buoy doctor"`)
 	}
 	if s.Yes || s.Print || !s.Terminal.IsTerminal() {
-		return remedy.Add(cannot, "write another token into %s, then try again", path)
+		return remedy.Add(cannot, `install another token with "sudo buoy setup --token-file FILE"`)
 	}
+	path := m.config.Provider.Cloud.TokenFile
 	s.printText("%s\nPlease paste another token. It replaces %s.", formatSentence(cannot.Error()), path)
 	a, err := s.promptForToken(ctx, m, "")
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.ReplacePrivate(path, []byte(a.token+"\n"), s.daemonUID); err != nil {
-		return err
-	}
-	if m.isMember() && len(m.status.Members) > 1 {
-		s.printText(`Now run "sudo buoy setup" on the other balancers, which still have the old one.`)
-	}
-	defer s.printIfSlow("waiting for buoy to restart")()
-	return s.Machine.systemctl(ctx, "restart", "buoy.service")
+	return s.installToken(ctx, m, peernet.InviteFile{Path: path, Text: a.token + "\n"})
 }

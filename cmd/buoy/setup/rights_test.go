@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -29,11 +28,10 @@ func TestHolders(t *testing.T) {
 	}
 }
 
-// TestRefusedWrite: without a terminal, the error has the reason, and says where another token belongs.
+// TestRefusedWrite: without a terminal, the error has the reason, and says how to install another token.
 func TestRefusedWrite(t *testing.T) {
-	s, _ := newSetup(t, Options{})
-	err := s.replaceToken(t.Context(), droplet(), "the API answers 403")
-	if err == nil || !strings.Contains(err.Error(), "this machine cannot move the address: the API answers 403; write another token into "+s.pathBesideConfig("do-token")) {
-		t.Error(err)
-	}
+	f := newFakeMember(t)
+	f.moveToDigitalOcean()
+	f.status.Problems = []view.Finding{view.NewFinding(view.CannotWrite, "the API answers 403").About("lb1")}
+	f.fails(Options{}, "", `this machine cannot move the address: the API answers 403; install another token with "sudo buoy setup --token-file FILE"`)
 }

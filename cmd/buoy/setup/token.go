@@ -58,7 +58,7 @@ func (s *Setup) openAccount(ctx context.Context, m *machineFacts) (*account, err
 	if err != nil {
 		return nil, err
 	}
-	if token == "" {
+	if path == "" {
 		return s.promptForToken(ctx, m, s.token)
 	}
 	a, err := s.tryToken(ctx, m, token)
@@ -119,6 +119,14 @@ func (s *Setup) tryToken(ctx context.Context, m *machineFacts, token string) (*a
 	if err := s.listAddresses(ctx, m, a); err != nil {
 		return nil, explainAPIError(m, err)
 	}
+	if m.config == nil {
+		return a, nil
+	}
+	// This is the daemon's own test. It fails for a valid token that belongs to another account, or that cannot read this machine.
+	defer s.printIfSlow("waiting for the API of %s", m.cloud.Title)()
+	if err := assigner.New(a.provider, nil).SelfTest(ctx, m.config.FloatingIPs...); err != nil {
+		return nil, explainAPIError(m, err)
+	}
 	return a, nil
 }
 
@@ -170,6 +178,8 @@ func explainAPIError(m *machineFacts, err error) error {
 		return tokenError(m.cloud.Title + " refuses this token (401)")
 	case refusal.Status == http.StatusForbidden:
 		return tokenError(fmt.Sprintf("this token lacks %s (403); create one %s", cmp.Or(refusal.Scope, "rights"), m.cloud.Rights))
+	case refusal.Status == http.StatusNotFound:
+		return tokenError("this token does not find this machine or an address in floating_ips (404); use a token of the account that has them")
 	}
 	return remedy.Add(err, "try again")
 }
