@@ -8,11 +8,13 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -59,9 +61,9 @@ func TestE2EStatusPageFaults(t *testing.T) {
 	live := b.open(server.URL, true)
 	for _, provider := range []string{"hetzner", "layer2"} {
 		for name, s := range viewtest.Faults(time.Now(), provider) {
-			s.Next = &view.Successor{ID: provider, Reason: name} // tells the test when the page has this status
+			s.Next = &view.Successor{ID: provider + " " + name + "."} // tells the test when the page has this status
 			shown.Store(&s)
-			live.until(fmt.Sprintf("document.querySelector('dd').textContent === '%s: %s'", provider, name))
+			live.until(fmt.Sprintf("document.querySelector('dd').textContent.includes('%s %s.')", provider, name))
 			live.eval(`window.fresh = null
 				fetch(location.href).then((r) => r.text()).then((html) => fresh = new DOMParser().parseFromString(html, 'text/html'))`)
 			live.until(`[document, fresh].map((d) => d.querySelector('main').innerHTML.replace(/\d+s ago/, '')).reduce((a, b) => a === b)`)
@@ -124,4 +126,19 @@ func TestE2EStatusPageCopy(t *testing.T) {
 		p.call("Input.dispatchKeyEvent", map[string]any{"type": "keyDown", "commands": []string{"paste"}}, nil)
 		p.until(fmt.Sprintf("document.querySelector('textarea').value === %q", command))
 	}
+}
+
+// TestE2EStatusPageKeepsDurationsOpen: the fold of a move stays open, and stays with its move, while newer moves appear above it.
+func TestE2EStatusPageKeepsDurationsOpen(t *testing.T) {
+	s := viewtest.Faults(time.Now(), "hetzner")["healthy"]
+	shown, server := servePage(t, s)
+	p := newBrowser(t).open(server.URL, true)
+	const folds = "[...document.querySelectorAll('.stages')].map((stages) => stages.checkVisibility()).join() === "
+	p.until(folds + "'false'")
+	p.click(".events summary")
+
+	later := s
+	later.History = append(slices.Clone(s.History), fsm.Transition{At: s.Time, IP: s.Addresses[0].IP, From: "lb1", To: "lb2"})
+	shown.Store(&later)
+	p.until(folds + "'false,true'")
 }

@@ -32,7 +32,7 @@ func TestE2EStatusPage(t *testing.T) {
 	live.until(headline("lb1"))
 	spoken := live.spoken()
 	for _, want := range []string{
-		"heading 203.0.113.10 is on lb1", "table Members", "columnheader Priority", "rowheader lb1 leader", "cell MASTER", "region Last moves",
+		"heading 203.0.113.10 is on lb1", "table Members", "columnheader Priority", "rowheader lb1 leader", "cell MASTER", "region Faults and moves", "cell healthy",
 	} {
 		if !strings.Contains(spoken, "\n"+want) {
 			t.Errorf("a screen reader does not say %q but\n%s", want, spoken)

@@ -8,7 +8,6 @@ import (
 	"html/template"
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +32,8 @@ var (
 		"verdict":  view.HealthLabel,
 		"whole":    keepWordsWhole,
 		"contains": strings.Contains,
-		"failed":   listFailedChecks,
+		"millis":   view.FormatMillis,
+		"check":    func(c view.Check) string { return view.Member{Checks: []view.Check{c}}.ChecksText() },
 		"age":      func(now, t time.Time) int { return int(max(now.Sub(t), 0).Seconds()) },
 	}).Parse(pageHTML))
 
@@ -56,16 +56,10 @@ func formatPolicyHash(source string) string {
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-// maxMoves is how many past moves the page shows; /history has them all.
-const maxMoves = 6
-
 // servePage serves GET /, the status page.
 func (c *statusCache) servePage(w http.ResponseWriter, r *http.Request) {
 	var body bytes.Buffer
-	s := c.currentSnapshot(r.Context())
-	moves := slices.Clone(s.history.Moves[max(0, len(s.history.Moves)-maxMoves):])
-	slices.Reverse(moves)
-	if err := pageTemplate.Execute(&body, page{s, moves}); err != nil {
+	if err := pageTemplate.Execute(&body, page{c.currentSnapshot(r.Context())}); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

@@ -125,7 +125,7 @@ func TestPageOfAHealthyPair(t *testing.T) {
 	s := viewtest.Pair(time.Now())
 	s.Complete()
 	text := visibleText(followersPage(t, s))
-	for _, want := range []string{"healthy 203.0.113.10 is on lb1", "Voters lb2 has the vote, because lb1 has the address"} {
+	for _, want := range []string{"healthy Clients are served by lb1 203.0.113.10 is on lb1", "Voters " + s.VotersText()} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the page lacks %q: %s", want, text)
 		}

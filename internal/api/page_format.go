@@ -1,19 +1,14 @@
 package api
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
-	"github.com/buoy-lb/buoy/fsm/placement"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // page is the data of page.html.
-type page struct {
-	snapshot
-	Moves []view.Transition // the newest first
-}
+type page struct{ snapshot }
 
 // Title returns the verdict if anything is wrong, and otherwise where the addresses are.
 func (p page) Title() string {
@@ -43,57 +38,7 @@ func (p page) Balancers() []view.Member {
 	return slices.DeleteFunc(p.Sorted(), func(m view.Member) bool { return m.Role != fsm.RoleBalancer })
 }
 
-// listFailedChecks returns the failed checks of m that have output, which the page shows collapsed. A member that was shut
-// down has none.
-func listFailedChecks(m view.Member) []view.Check {
-	return slices.DeleteFunc(slices.Clone(m.Checks), func(c view.Check) bool { return c.OK || c.Output == "" || m.Off })
-}
-
-// serviceRow is a row of the table that says who can serve the clients. It has a cell for each of the page's Balancers.
-type serviceRow struct {
-	Name  string
-	Cells []serviceCell
-}
-
-type serviceCell struct {
-	Ability placement.Ability
-	Text    string
-}
-
-var abilityWords = map[placement.Ability]string{placement.AbilityServes: "serves", placement.AbilityBackup: "backup servers only", placement.AbilityCannot: "cannot"}
-
-// ServiceRows returns a row that says whether clients reach each balancer, and then a row for each backend in use. The first
-// row is left out if the reachability of no balancer is known.
-func (p page) ServiceRows() (rows []serviceRow) {
-	balancers := p.Balancers()
-	if slices.ContainsFunc(balancers, func(m view.Member) bool { return m.PubliclyReachable != nil }) {
-		row := serviceRow{Name: "clients reach it"}
-		for _, m := range balancers {
-			row.Cells = append(row.Cells, describeReachability(m))
-		}
-		rows = append(rows, row)
-	}
-	if p.Backends == nil {
-		return rows
-	}
-	for _, b := range p.Backends.InUse {
-		row := serviceRow{Name: b.Name}
-		for _, m := range balancers {
-			ability := b.Balancers[m.ID]
-			row.Cells = append(row.Cells, serviceCell{ability, cmp.Or(abilityWords[ability], "unknown")})
-		}
-		rows = append(rows, row)
-	}
-	return rows
-}
-
-// describeReachability returns the cell that says whether clients would reach m.
-func describeReachability(m view.Member) serviceCell {
-	switch {
-	case m.PubliclyReachable == nil:
-		return serviceCell{placement.AbilityUnknown, "unknown"}
-	case *m.PubliclyReachable:
-		return serviceCell{placement.AbilityServes, "yes"}
-	}
-	return serviceCell{placement.AbilityCannot, "no"}
+// KnowsReachability reports whether it is known of any balancer whether clients reach it.
+func (p page) KnowsReachability() bool {
+	return slices.ContainsFunc(p.Members, func(m view.Member) bool { return m.PubliclyReachable != nil })
 }

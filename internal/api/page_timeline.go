@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -14,21 +15,29 @@ const (
 	shortestTimeline = 2 * time.Minute
 	// narrowestBar is the least width of a bar in percent, so that a short fault can be seen on a phone.
 	narrowestBar = 1.2
-	// maxListedFaults is how many faults the page lists below the time line.
-	maxListedFaults = 6
+	// maxTicks is how many labels fit below the time line. lastTick, in percent, leaves room for the label "now".
+	maxTicks = 7
+	lastTick = 90
+	// maxEvents is how many faults and moves the page lists below the time line.
+	maxEvents = 10
 )
+
+// tickSteps are the possible distances between two ticks. The last one suits longestTimeline.
+var tickSteps = []time.Duration{
+	30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute,
+	20 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour,
+}
 
 // pageTimeline shows who has had an address, and who was faulty.
 type pageTimeline struct {
 	From, To time.Time
 	Lanes    []lane
-	Faults   []view.Fault // the newest first
 }
 
-// lane is the past of one member.
+// lane is the past of one member. Each kind of bar is drawn over the kinds before it.
 type lane struct {
-	Name                  string
-	Held, Faults, Outages []bar // Outages are drawn over Faults.
+	Name                          string
+	Held, Faults, Silent, Outages []bar
 }
 
 // bar is a stretch of time. Left and Width are in percent of the time line.
@@ -45,13 +54,18 @@ func (p page) Timeline() *pageTimeline {
 	}
 	t := &pageTimeline{From: p.Time.Add(-p.measureTimeline()), To: p.Time}
 	for _, m := range p.Members {
-		l := lane{Name: m.ID, Held: t.drawHolding(slices.Concat(p.listFirstHolders(moves, t.From), moves), m.ID)}
-		l.Faults, l.Outages = t.drawFaults(faults, m.ID)
+		l := t.drawFaults(faults, m)
+		l.Held = t.drawHolding(slices.Concat(p.listFirstHolders(moves, t.From), moves), m.ID)
 		t.Lanes = append(t.Lanes, l)
 	}
-	t.Faults = slices.Clone(faults[max(0, len(faults)-maxListedFaults):])
-	slices.Reverse(t.Faults)
 	return t
+}
+
+// Events returns the last faults and moves, the newest first.
+func (p page) Events() []view.Event {
+	events := p.history.Events(time.Time{})
+	slices.Reverse(events)
+	return events[:min(len(events), maxEvents)]
 }
 
 // listFirstHolders returns who had each address before the first of the moves, as if it had moved there at the given time.
@@ -107,18 +121,46 @@ func (t *pageTimeline) drawHolding(moves []view.Transition, member string) (bars
 	return bars
 }
 
-// drawFaults returns a bar for each fault of member, and one for each outage that these faults have caused.
-func (t *pageTimeline) drawFaults(faults []view.Fault, member string) (bars, outages []bar) {
+// drawFaults returns a lane with a bar for each fault of m, and one for each outage that these faults have caused.
+func (t *pageTimeline) drawFaults(faults []view.Fault, m view.Member) lane {
+	l := lane{Name: m.ID}
 	for _, f := range faults {
-		if f.Member != member {
+		if f.Member != m.ID {
 			continue
 		}
-		bars = t.addBar(bars, f.At, f.End(t.To), formatClock(f.At)+": "+f.Fact)
+		bars := &l.Faults
+		if cmp.Or(f.Topic, f.Code.Meaning().Topic) == view.TopicContact { // The records of older releases have no Topic.
+			bars = &l.Silent
+		}
+		*bars = t.addBar(*bars, f.At, f.End(t.To), formatClock(f.At)+": "+f.Fact)
 		for _, o := range f.Outages {
-			outages = t.addBar(outages, o.At, o.Until, formatClock(o.At)+": "+f.Explain())
+			l.Outages = t.addBar(l.Outages, o.At, o.Until, formatClock(o.At)+": "+f.Explain())
 		}
 	}
-	return bars, outages
+	if m.State == view.StateUnreachable { // No member may have recorded that yet.
+		l.Silent = t.addBar(l.Silent, t.To, t.To, m.ID+" does not answer")
+	}
+	return l
+}
+
+// Ticks returns ticks at round times of the local day, as bars without a Width.
+func (t *pageTimeline) Ticks() (ticks []bar) {
+	step := tickSteps[slices.IndexFunc(tickSteps, func(step time.Duration) bool { return maxTicks*step >= t.To.Sub(t.From) })]
+	layout := "15:04"
+	if step < time.Minute {
+		layout = time.TimeOnly
+	}
+	_, seconds := t.From.Local().Zone()
+	offset := time.Duration(seconds) * time.Second // Truncate rounds in UTC.
+	for at := t.From.Add(offset).Truncate(step).Add(step - offset); t.percentOf(at) <= lastTick; at = at.Add(step) {
+		ticks = append(ticks, bar{Left: fmt.Sprintf("%.2f%%", t.percentOf(at)), Text: at.Local().Format(layout)})
+	}
+	return ticks
+}
+
+// percentOf returns the place of at on the time line, from 0 to 100.
+func (t *pageTimeline) percentOf(at time.Time) float64 {
+	return min(max(100*float64(at.Sub(t.From))/float64(t.To.Sub(t.From)), 0), 100)
 }
 
 // addBar appends a bar at its place, unless it has ended before the time line begins.
@@ -126,11 +168,8 @@ func (t *pageTimeline) addBar(bars []bar, from, to time.Time, text string) []bar
 	if to.Before(t.From) {
 		return bars
 	}
-	percentOf := func(at time.Time) float64 {
-		return min(max(100*float64(at.Sub(t.From))/float64(t.To.Sub(t.From)), 0), 100)
-	}
-	left := min(percentOf(from), 100-narrowestBar)
-	return append(bars, bar{Left: fmt.Sprintf("%.2f%%", left), Width: fmt.Sprintf("%.2f%%", max(percentOf(to)-left, narrowestBar)), Text: text})
+	left := min(t.percentOf(from), 100-narrowestBar)
+	return append(bars, bar{Left: fmt.Sprintf("%.2f%%", left), Width: fmt.Sprintf("%.2f%%", max(t.percentOf(to)-left, narrowestBar)), Text: text})
 }
 
 func formatClock(t time.Time) string { return t.Local().Format(time.DateTime) }

@@ -1,0 +1,89 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// mark says how healthy a part of the cluster is. Class selects a shape and a colour in page.css.
+//
+// Marks depend only on what is sent as JSON, so that they are the same on the pages of the leader and the followers.
+type mark struct{ Class, Word string }
+
+var (
+	markHealthy = mark{"ok", "healthy"}
+	markWarning = mark{"warning", "warning"}
+	markFailing = mark{"degraded", "failing"}
+	markUnknown = mark{"idle", "unknown"}
+)
+
+var abilityMarks = map[placement.Ability]mark{
+	placement.AbilityServes: {"ok", "serves"}, placement.AbilityBackup: {"warning", "backup servers only"}, placement.AbilityCannot: {"degraded", "cannot"},
+}
+
+// MemberMark returns the health of m. A holder is failing whenever its address is, even if all its checks pass.
+func (p page) MemberMark(m view.Member) mark {
+	holdsFailingAddress := slices.ContainsFunc(p.Addresses, func(ip view.Address) bool { return ip.Holder == m.ID && p.AddressMark(ip) == markFailing })
+	hasFinding := slices.ContainsFunc(p.Problems, func(f view.Finding) bool { return f.Member == m.ID })
+	lacksBackend := p.Backends != nil &&
+		slices.ContainsFunc(p.Backends.InUse, func(b placement.BackendInUse) bool { return b.Balancers[m.ID] == placement.AbilityCannot })
+	switch {
+	case m.Off && !holdsFailingAddress:
+		return mark{"warning", "stopped"}
+	case m.State == view.StateUnreachable:
+		return mark{"degraded", "no answer"}
+	case holdsFailingAddress, m.State == view.StateFault, m.ClientsFail && m.Drain == nil, m.PublicFault != "":
+		return markFailing
+	case m.Drain != nil:
+		return mark{"idle", "maintenance"}
+	case hasFinding, lacksBackend:
+		return markWarning
+	}
+	return markHealthy
+}
+
+// AddressMark returns the health of ip. A finding that affects clients and names no address counts for all addresses.
+func (p page) AddressMark(ip view.Address) mark {
+	affectsClients := func(f view.Finding) bool {
+		return f.Health == view.HealthDegraded && (f.Address == ip.IP || !f.Address.IsValid())
+	}
+	switch {
+	case slices.ContainsFunc(p.Problems, affectsClients):
+		return markFailing
+	case ip.State != view.AddressClaimed, slices.ContainsFunc(p.Problems, func(f view.Finding) bool { return f.Address == ip.IP }):
+		return markWarning
+	}
+	return markHealthy
+}
+
+// VotersMark returns whether there is a quorum, and whether it would survive another failure. A pair has only one voter, and is
+// healthy while both members answer.
+func (p page) VotersMark() mark {
+	allAnswer := !slices.ContainsFunc(p.Members, func(m view.Member) bool { return m.State == view.StateUnreachable })
+	switch {
+	case p.Raft.Leader == "" && !p.Electing():
+		return markFailing
+	case p.Raft.Tolerates > 0, p.Pair && allAnswer:
+		return markHealthy
+	}
+	return markWarning
+}
+
+// BackendMark returns whether the balancer m can serve the port or backend b.
+func (p page) BackendMark(m view.Member, b placement.BackendInUse) mark {
+	return cmp.Or(abilityMarks[b.Balancers[m.ID]], markUnknown)
+}
+
+// ReachabilityMark returns whether clients would reach m.
+func (p page) ReachabilityMark(m view.Member) mark {
+	switch {
+	case m.PubliclyReachable == nil:
+		return markUnknown
+	case *m.PubliclyReachable:
+		return mark{"ok", "yes"}
+	}
+	return mark{"degraded", "no"}
+}
