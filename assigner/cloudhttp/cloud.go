@@ -18,6 +18,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/clouds"
+	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
@@ -159,7 +160,7 @@ func (c *Cloud) SetID(id string) {
 // WriteClaim calls send, which makes the one request that moves ip to instance. send returns the ID of the resulting action, or ""
 // if there is nothing to wait for. check runs before each write to the connection.
 func (c *Cloud) WriteClaim(ctx context.Context, ip netip.Addr, instance string, check func() error, send func(context.Context) (action string, err error)) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, network.CloudRequestTimeout)
 	defer cancel()
 	ctx, p := withPermit(ctx, check)
 	defer p.stop(nil)

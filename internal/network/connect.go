@@ -12,6 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// CloudRequestTimeout bounds a request to a cloud's API with its answer, in the daemon and in `buoy probe`. It is long,
+// because an API is often slow just when machines fail.
+const CloudRequestTimeout = 8 * time.Second
+
 // Connect returns nil if a TCP connection to address (host:port) would be accepted. If nothing listens there, the error
 // wraps syscall.ECONNREFUSED. The handshake is not completed, so no program gets the connection: a database behind a
 // balancer would count it as an attack.

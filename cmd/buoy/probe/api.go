@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,11 +15,11 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 const (
-	requestTimeout = 4 * time.Second
 	maxAnswerBytes = 1 << 20
 	// minPostInterval is the minimum time between two POSTs, because a quick second move may go wrong (flipop PR #11).
 	minPostInterval = 2 * time.Second
@@ -46,7 +47,7 @@ func newAPI(o Options) (*api, error) {
 		return nil, fmt.Errorf("want http(s)://HOST[:PORT]/ as the API's address")
 	}
 	a := &api{options: o, base: base, postInterval: minPostInterval, client: &http.Client{
-		Timeout:       requestTimeout,
+		Timeout:       network.CloudRequestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	a.endpoints = a.newDigitalOceanEndpoints(o.IP)
@@ -148,6 +149,9 @@ func (a *api) requestJSON(ctx context.Context, method, path string, payload any)
 // answer.
 func sendRequest(client *http.Client, req *http.Request) (status int, header http.Header, content []byte, err error) {
 	resp, err := client.Do(req)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("%s has not answered within %v", req.URL.Host, client.Timeout)
+	}
 	if err != nil {
 		return 0, nil, nil, err
 	}
