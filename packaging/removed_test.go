@@ -36,10 +36,10 @@ func (m machine) run(t *testing.T, script string, args ...string) string {
 	return string(out)
 }
 
-// remove runs the script "removed" with its paths within the folder.
-func (m machine) remove(t *testing.T, how string) string {
+// runScript runs a script of the package with its paths within the folder.
+func (m machine) runScript(t *testing.T, name, how string) string {
 	t.Helper()
-	script, err := os.ReadFile("removed")
+	script, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func (m machine) remove(t *testing.T, how string) string {
 func TestRemovalNamesTheAddressesThatStay(t *testing.T) {
 	const stays, command = "203.0.113.10 stays on lo", "sudo ip address flush dev lo to 203.0.113.10\n"
 	for how, want := range map[string]string{"remove": stays, "0": command, "purge": command, "upgrade": ""} {
-		said := newMachine(t).remove(t, how)
+		said := newMachine(t).runScript(t, "removed", how)
 		if !strings.Contains(said, want) || (want == "" && said != "") || strings.Contains(said, "203.0.113.11") {
 			t.Errorf("%s says %q, want %q", how, said, want)
 		}
@@ -59,13 +59,13 @@ func TestRemovalNamesTheAddressesThatStay(t *testing.T) {
 func TestPurgeRemovesTheRightsOfLayer2(t *testing.T) {
 	const folder = "etc/systemd/system/buoy.service.d"
 	m := newMachine(t)
-	m.remove(t, "purge")
+	m.runScript(t, "removed", "purge")
 	if _, err := os.Stat(filepath.Join(string(m), folder)); err == nil {
 		t.Errorf("%s stays", folder)
 	}
 	m = newMachine(t)
 	m.run(t, "touch "+folder+"/proxy.conf")
-	said := m.remove(t, "purge")
+	said := m.runScript(t, "removed", "purge")
 	if left := m.run(t, "ls "+folder); left != "proxy.conf\n" || !strings.Contains(said, folder+" stays") {
 		t.Errorf("with a file of the operator, %q stays, and purge says %q", left, said)
 	}

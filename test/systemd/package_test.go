@@ -67,7 +67,12 @@ func (m *machine) upgrade(state string) {
 		dpkg-deb -Znone --build newer newer.deb`)
 	const daemon = "systemctl show --property MainPID buoy"
 	before := m.run(daemon + "; cp /etc/buoy/buoy.yaml before.yaml")
-	m.t.Log(m.run("apt install ./newer.deb"))
+	hasBridge := m.try("systemctl is-active buoy-bridge") == "active\n"
+	said := m.run("apt install ./newer.deb")
+	m.t.Log(said)
+	if strings.Contains(said, "sudo systemctl restart buoy-bridge") != hasBridge {
+		m.t.Errorf("%s: the bridge runs: %v, and the upgrade says:\n%s", m.name, hasBridge, said)
+	}
 	if m.run(daemon) == before {
 		m.t.Errorf("%s: the former release's daemon still runs after the upgrade", m.name)
 	}
