@@ -3,6 +3,7 @@ package output
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/buoy-lb/buoy/internal/oneline"
@@ -14,16 +15,32 @@ const findingLabel = "%s %-13s  "
 // Finding prints one finding of the doctor, and its remedy if there is one.
 func Finding(w io.Writer, state, check, found, remedy string) {
 	p := detectPalette(w)
-	p.printEntry(w, fmt.Sprintf(findingLabel, p.colourAs(state, fmt.Sprintf("%-8s", state)), check), oneline.CleanLines(found))
+	p.printColumn(w, fmt.Sprintf(findingLabel, p.colourAs(state, fmt.Sprintf("%-8s", state)), check), found)
 	if remedy != "" {
-		p.printEntry(w, fmt.Sprintf(findingLabel, p.formatBold("remedy  "), ""), oneline.CleanLines(remedy))
+		p.printColumn(w, fmt.Sprintf(findingLabel, p.formatBold("remedy  "), ""), remedy)
 	}
 }
 
 // Details prints the raw errors behind the last finding, if it has any.
 func Details(w io.Writer, details string) {
 	if details != "" {
-		detectPalette(w).printEntry(w, fmt.Sprintf(findingLabel, "details ", ""), oneline.CleanLines(details))
+		detectPalette(w).printColumn(w, fmt.Sprintf(findingLabel, "details ", ""), details)
+	}
+}
+
+// printColumn prints all lines of text in the column beside label. Commands and lines from files are never broken, so
+// that they can be copied. If any of them is too long for the column, they all begin at the left margin.
+func (p palette) printColumn(w io.Writer, label, text string) {
+	indent, lines := visibleWidth(label), strings.Split(oneline.CleanLines(text), "\n")
+	needsMargin := p.width > 0 && slices.ContainsFunc(lines, func(line string) bool {
+		return verbatimLine.MatchString(line) && indent+visibleWidth(line) > p.width
+	})
+	for i, line := range lines {
+		if i > 0 && (line == "" || (needsMargin && verbatimLine.MatchString(line))) {
+			label = ""
+		}
+		p.printEntry(w, label, line)
+		label = strings.Repeat(" ", indent)
 	}
 }
 
