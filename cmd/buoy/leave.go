@@ -23,8 +23,11 @@ drain".`,
 		Example: `  buoy leave && systemctl disable --now buoy`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := g.newClient()
-			before, err := client.Status(cmd.Context())
+			before, err := fetchMemberStatus(cmd.Context(), client)
 			if err != nil {
+				return err
+			}
+			if err := checkMayLeave(cmd.Context(), client.Status); err != nil {
 				return err
 			}
 			if err := client.Leave(cmd.Context(), output.Steps(cmd.ErrOrStderr())); err != nil {
@@ -59,7 +62,11 @@ hands.`,
 		Args:              exactArgs(1),
 		ValidArgsFunction: completeMembers(g, func(view.Member) bool { return true }),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := g.newClient().Do(cmd.Context(), fsm.Request{Kind: fsm.RequestRemove, Member: args[0], Force: force}); err != nil {
+			client := g.newClient()
+			if _, err := fetchMemberStatus(cmd.Context(), client); err != nil {
+				return err
+			}
+			if _, err := client.Do(cmd.Context(), fsm.Request{Kind: fsm.RequestRemove, Member: args[0], Force: force}); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "%s is no longer a member\n", args[0])

@@ -56,7 +56,7 @@ func runScripts(t *testing.T, dir string) {
 			"account": cmdAccount, "holder": cmdHolder, "writes": cmdWrites, "refuse": cmdRefuse, "busy": cmdBusy,
 			"hcloud": cmdHcloud, "acme": cmdAcme, "zenith": cmdZenith, "ec2": cmdEC2,
 			"webhook": cmdWebhook, "appendto": cmdAppend, "recipe": cmdRecipe,
-			"redeem": cmdRedeem,
+			"redeem": cmdRedeem, "reserve": cmdReserve,
 		},
 		Condition: func(cond string) (bool, error) {
 			if cond == "root" {
@@ -255,6 +255,11 @@ func cmdNodes(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Setenv(name, host)
 		ts.Setenv(name+"_http", "http://"+host+":"+ts.Getenv("http"))
 	}
+}
+
+// cmdReserve adds a reserved IP to the cloud of the nodes: reserve 203.0.113.11.
+func cmdReserve(ts *testscript.TestScript, _ bool, args []string) {
+	ts.Check(clusterOf(ts).cloud.AddReservedIP(netip.MustParseAddr(args[0]), "nyc3", 0))
 }
 
 // cmdHcloud creates a Hetzner Cloud project with an unassigned floating IPv4 and IPv6: hcloud. $HCLOUD_API is the URL
