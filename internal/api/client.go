@@ -86,9 +86,13 @@ func (r remote) sendRequest(ctx context.Context, method, path string, body any, 
 	}
 	defer drainBody(resp)
 	if resp.StatusCode != http.StatusOK {
-		return r.readError(resp)
+		read = func(io.Reader) error { return r.readError(resp) }
 	}
-	return read(resp.Body)
+	err = read(resp.Body)
+	if r.local && errors.Is(err, context.DeadlineExceeded) {
+		return explainTimeout(err, time.Since(start))
+	}
+	return err
 }
 
 // newDecoder returns a function that decodes a JSON answer into out, and removes control characters from its texts.

@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"encoding/hex"
+	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -100,7 +102,11 @@ func (p *Peers) IsMember(ctx context.Context, id, address string) (fsm.Membershi
 
 // Do asks the leader to carry out r.
 func (p *Peers) Do(ctx context.Context, id, address string, r fsm.Request) (to string, err error) {
-	return p.newRemote(id, address).sendClusterRequest(ctx, "/peer", r, timeoutMargin)
+	to, err = p.newRemote(id, address).sendClusterRequest(ctx, "/peer", r, timeoutMargin)
+	if errors.Is(err, errNoAnswer) {
+		err = fmt.Errorf("the leader at %s: %w", address, err)
+	}
+	return to, err
 }
 
 // newRemote returns the remote for the member id at address.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/oneline"
@@ -63,6 +64,19 @@ func (b errorBody) toError() error {
 
 // errNoAnswer is the cause if there was no answer in time.
 var errNoAnswer = fmt.Errorf("no answer: %w", context.DeadlineExceeded)
+
+// explainTimeout rewords err, with which this machine's daemon has given up a request after the time waited. The text
+// says how long that was, and what to do unless err says so already.
+func explainTimeout(err error, waited time.Duration) error {
+	text, deadline := err.Error(), context.DeadlineExceeded.Error()
+	if text == deadline {
+		text = "the daemon has not finished: " + text
+	}
+	if !strings.Contains(text, "; ") {
+		text += `; check "buoy status" and "journalctl -u buoy" before you try again`
+	}
+	return &causedError{strings.ReplaceAll(text, deadline, fmt.Sprintf("timed out after %v", waited.Round(time.Second))), err}
+}
 
 // causedError is an error whose text does not contain its cause.
 type causedError struct {

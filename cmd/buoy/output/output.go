@@ -29,8 +29,14 @@ func Error(w io.Writer, err error) {
 		fmt.Fprintln(w, "buoy: interrupted")
 		return
 	}
+	if strings.HasSuffix(err.Error(), context.DeadlineExceeded.Error()) {
+		err = fmt.Errorf(`%w; try again, or run "sudo buoy doctor" to find the cause`, err)
+	}
 	Progress(w, "%v", err)
 }
+
+// contextErrors replaces Go's texts for the end of a context, which mean nothing to an operator.
+var contextErrors = strings.NewReplacer(context.DeadlineExceeded.Error(), "timed out", context.Canceled.Error(), "interrupted")
 
 // Progress prints one step of a command that takes a while, or a warning.
 func Progress(w io.Writer, format string, args ...any) {
@@ -88,7 +94,7 @@ func (p palette) applyStyle(code, s string) string {
 
 // printEntry prints text beside its label. Text that does not fit continues on indented lines.
 func (p palette) printEntry(w io.Writer, label, text string) {
-	fmt.Fprintf(w, "%s%s\n", label, wrapText(text, visibleWidth(label), p.width))
+	fmt.Fprintf(w, "%s%s\n", label, wrapText(contextErrors.Replace(text), visibleWidth(label), p.width))
 }
 
 func (p palette) formatBold(s string) string { return p.applyStyle("1", s) }
