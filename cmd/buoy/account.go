@@ -48,6 +48,7 @@ func (a *account) addFlags(cmd *cobra.Command) {
 func (a *account) findCredentials(cmd *cobra.Command) (token, apiURL string, err error) {
 	apiURL = os.Getenv(apiURLVariable)
 	if a.tokenConfig != "" {
+		reportOtherToken(cmd, "--token-config")
 		token, err = readToken(cmd.ErrOrStderr(), a.tokenConfig)
 		return token, apiURL, err
 	}
@@ -59,13 +60,20 @@ func (a *account) findCredentials(cmd *cobra.Command) (token, apiURL string, err
 		if err := textfile.CheckToken(token); err != nil {
 			return "", "", &usageError{cmd.CommandPath(), fmt.Errorf("%s %w", name, err)}
 		}
+		reportOtherToken(cmd, name)
 		return token, apiURL, nil
 	}
 	token, err = readToken(cmd.ErrOrStderr(), config.DigitalOceanTokenPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		return a.loadNodeCredentials(cmd, apiURL)
 	}
+	reportOtherToken(cmd, config.DigitalOceanTokenPath)
 	return token, apiURL, err
+}
+
+// reportOtherToken says that the token and the API's URL in the file of --config are not used, because source comes first.
+func reportOtherToken(cmd *cobra.Command, source string) {
+	printNotApplied(cmd, "config", "the API token comes from "+source+"; remove that to use the token and api_url of this node")
 }
 
 // loadNodeCredentials returns the token that this node's daemon uses, and the URL of the API. If apiURL is "", the URL is

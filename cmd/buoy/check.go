@@ -26,6 +26,9 @@ read, but not run. Exit status 2: it is not valid.`,
 			if len(args) == 1 {
 				path = args[0]
 			}
+			if path != g.config {
+				printNotApplied(cmd, "config", "the argument names the file to check; give only one of the two")
+			}
 			cfg, err := config.Load(path)
 			if err != nil {
 				return err

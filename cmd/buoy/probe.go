@@ -190,6 +190,7 @@ func (c *probeCommand) findCredentials(cmd *cobra.Command) (token, apiURL string
 		token, apiURL, err = c.account.findCredentials(cmd)
 		return token, cmp.Or(apiURL, clouds.Of(c.Cloud).APIURL), err
 	}
+	printNotApplied(cmd, "config", "with --provider hetzner, set HCLOUD_TOKEN and HCLOUD_ENDPOINT instead")
 	token = strings.TrimSpace(os.Getenv("HCLOUD_TOKEN"))
 	if err = textfile.CheckToken(token); err != nil {
 		err = &usageError{cmd.CommandPath(), fmt.Errorf("HCLOUD_TOKEN, a token with read & write access, %w", err)}

@@ -41,9 +41,11 @@ a healthy balancer through the cloud's API, and keeps checking.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			if cmd.Flags().Changed("config") {
-				return g.checkConfigExists()
+			if err := g.checkConfigExists(); err != nil && cmd.Flags().Changed("config") {
+				return err
 			}
+			g.reportUnusedGlobals(cmd)
+			reportLostValues(cmd, os.Args[1:])
 			return nil
 		},
 

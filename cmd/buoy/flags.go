@@ -1,0 +1,69 @@
+package main
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
+	"github.com/buoy-lb/buoy/internal/network"
+	"github.com/buoy-lb/buoy/internal/proc"
+	"github.com/buoy-lb/buoy/internal/textfile"
+)
+
+// printNotApplied tells the operator that a flag has no effect, why, and what to do instead. It does nothing unless the
+// flag is on the command line. The command continues, because scripts may have passed the flag for a long time.
+func printNotApplied(cmd *cobra.Command, flag, explanation string) {
+	if cmd.Flags().Changed(flag) {
+		output.Progress(cmd.ErrOrStderr(), "--%s was not applied: %s", flag, explanation)
+	}
+}
+
+// reportUnusedGlobals prints a notice if cmd does not use --config or --socket.
+func (g *globals) reportUnusedGlobals(cmd *cobra.Command) {
+	switch cmd.Name() {
+	case "keygen", "convert", "demo", "version", "completion", "help":
+		printNotApplied(cmd, "config", "this command reads no configuration; leave the flag out")
+		fallthrough
+	case "check", "recover", "assign":
+		printNotApplied(cmd, "socket", "this command does not contact the daemon; leave the flag out")
+	case "setup", "run", "bridge", "doctor", "probe": // They use both flags.
+	case "reload", "invite", "test": // The daemon does the work, with its own file.
+		if cmd.Flags().Changed("config") && g.hasDaemonOtherConfig(cmd) {
+			printNotApplied(cmd, "config", "the daemon uses the file that it was started with; make your changes there")
+		}
+	default: // The other commands read the configuration only to find the daemon's socket.
+		if g.explicitSocket() != "" {
+			printNotApplied(cmd, "config", "--socket or BUOY_SOCKET selects the daemon; give only one of them")
+		} else if _, err := textfile.Read(g.config, textfile.MaxConfig); err != nil {
+			printNotApplied(cmd, "config", err.Error()+"; the default socket is used, unless you name another with --socket")
+		}
+	}
+}
+
+// hasDaemonOtherConfig reports whether a daemon runs whose arguments and environment do not name the file of --config.
+func (g *globals) hasDaemonOtherConfig(cmd *cobra.Command) bool {
+	pid, err := network.FindListener(cmd.Context(), cmp.Or(g.explicitSocket(), g.configuredSocket()))
+	names := proc.Of(pid).Read("cmdline") + proc.Of(pid).Read("environ") + config.DefaultPath
+	return err == nil && !strings.Contains(names, g.config)
+}
+
+// reportLostValues prints a notice for each flag in args whose value is empty, as it is if a shell variable is not set,
+// or is replaced by a later value.
+func reportLostValues(cmd *cobra.Command, args []string) {
+	earlier := map[string]string{}
+	// With ParseAll, no flag is set again. cobra has parsed the same arguments, so there is no error.
+	_ = cmd.Flags().ParseAll(args, func(f *pflag.Flag, value string) error {
+		isList := f.Value.Type() == "stringSlice" || (cmd.Name() == "setup" && f.Name == "ip")
+		if value == "" {
+			printNotApplied(cmd, f.Name, "its value is empty; give it one, or leave the flag out")
+		} else if old := earlier[f.Name]; old != "" && old != value && !isList {
+			output.Progress(cmd.ErrOrStderr(), "--%s %s was not applied: a later value replaces it; give the flag only once", f.Name, old)
+		}
+		earlier[f.Name] = value
+		return nil
+	})
+}
