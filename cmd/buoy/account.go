@@ -29,9 +29,9 @@ var tokenVariables = []string{"DIGITALOCEAN_ACCESS_TOKEN", "DIGITALOCEAN_TOKEN",
 const apiURLVariable = "DIGITALOCEAN_API_URL"
 
 // tokenHelp is the paragraph of the help texts that says where the token comes from.
-const tokenHelp = `The API token is the first of these: apiToken in the file --token-config; the variable
-DIGITALOCEAN_ACCESS_TOKEN, DIGITALOCEAN_TOKEN or DO_TOKEN; apiToken in ` + config.DigitalOceanTokenPath + `;
-the token_file that this node's buoy.yaml names, which only root and the daemon can read.`
+const tokenHelp = `The API token is looked up in this order: apiToken in the file given with --token-config; the variables
+DIGITALOCEAN_ACCESS_TOKEN, DIGITALOCEAN_TOKEN and DO_TOKEN; apiToken in ` + config.DigitalOceanTokenPath + `;
+the token_file in this node's buoy.yaml, which needs root. DIGITALOCEAN_API_URL overrides the API's URL.`
 
 // account finds the credentials of an operator's DigitalOcean account, for `buoy assign` and `buoy probe`.
 type account struct {

@@ -8,10 +8,9 @@ import (
 
 func newAlertCommand(g *globals) *cobra.Command {
 	test := &cobra.Command{
-		Use:   "test",
-		Short: "Send a test alert to each target, and show the answers",
-		Long: `Send one test alert from this node to each target in its configuration, and show the answers.
-Exit status 1: a target has not accepted it.`,
+		Use:     "test",
+		Short:   "Send a test alert to each target, and show the results",
+		Long:    `Send a test alert from this node to each configured target. Exit status 1: a target did not accept it.`,
 		Example: `  buoy alert test`,
 		Args:    withUsageError(nil),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -23,17 +23,13 @@ func newAssignCommand(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "assign IP DROPLET_ID",
 		Short: "Move a DigitalOcean reserved IP to a droplet, once",
-		Long: `Move a DigitalOcean reserved IP to a droplet, once, and wait until the API shows it there.
-This replaces the assign-ip programs that keepalived's notify_master called. While the API is
-busy, fails or does not answer, it tries again, until --timeout. It does not need the daemon.
-A buoy cluster that manages the address moves it back, unless it is paused.
-It is for no other cloud.
+		Long: `Move a DigitalOcean reserved IP to a droplet, and wait until the API shows it there. This replaces
+the assign-ip script in keepalived's notify_master, and needs no daemon. If the API is busy or fails,
+it retries until --timeout. A buoy cluster that manages the address moves it back, unless it is paused.
 
 ` + tokenHelp + `
-DIGITALOCEAN_API_URL sets another API URL.
 
-Exit status 0: the address is there. 1: it is not, or that is unknown. 2: a wrong argument, or
-no token.`,
+Exit status 0: the address is on the droplet. 1: it is not, or that is unknown. 2: a wrong argument, or no token.`,
 		Example: `  buoy assign 203.0.113.10 123456789
   notify_master "/usr/bin/buoy assign 203.0.113.10 123456789"  # keepalived`,
 		Args: func(cmd *cobra.Command, args []string) error {

@@ -17,13 +17,13 @@ func newBridgeCommand(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "bridge",
 		Short: "Relay clients to another balancer while HAProxy here is down",
-		Long: `Relay new connections to a healthy balancer while HAProxy on this machine is down, until
-it is back or the cloud has moved the address. Existing connections are not affected.
+		Long: `Relay new connections to a healthy balancer while HAProxy on this machine is down, until HAProxy
+is back or the cloud has moved the address. Existing connections are not affected.
 
-systemd runs it next to the daemon. "buoy setup --bridge" adds the lines that haproxy.cfg needs
-for it, and enables it. It needs the capabilities CAP_BPF and CAP_NET_ADMIN, and drops them
-after the start. Exit status 2: the configuration is wrong, or a bridge cannot work on this
-machine. Its guide is /usr/share/doc/buoy/docs/bridge.md.`,
+systemd runs the bridge next to the daemon; "buoy setup --bridge" prepares haproxy.cfg and enables it.
+It needs CAP_BPF and CAP_NET_ADMIN only to start. See /usr/share/doc/buoy/docs/bridge.md.
+
+Exit status 2: the configuration is wrong, or this machine cannot run the bridge.`,
 		Example: `  sudo buoy setup --bridge
   journalctl -u buoy-bridge`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

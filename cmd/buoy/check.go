@@ -16,9 +16,9 @@ import (
 func newCheckCommand(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [FILE]",
-		Short: "Validate a configuration, offline",
-		Long: `Validate a configuration, offline. The files that it names need not exist yet. Programs are
-read, but not run. Exit status 2: it is not valid.`,
+		Short: "Validate a configuration file",
+		Long: `Validate a configuration file, like "haproxy -c". It needs no daemon and runs no scripts, and the files
+that the configuration names need not exist yet. Exit status 2: the configuration is not valid.`,
 		Example: `  buoy check /etc/buoy/buoy.yaml`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -17,11 +17,10 @@ func newConvertCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "convert KEEPALIVED_CONF",
 		Short: "Convert a keepalived.conf to a buoy.yaml",
-		Long: `Convert a keepalived.conf to a buoy.yaml, and print it. Comments explain where the meaning
-differs, and TODO marks what keepalived.conf does not say. Settings without a counterpart are
-also listed on stderr. No file is changed.
+		Long: `Convert a keepalived.conf to a buoy.yaml, and print it; no file is changed. Comments explain where buoy
+behaves differently, and TODO marks what you must fill in. Unsupported settings are also listed on stderr.
 
-Exit status 1: there is nothing to convert. 2: the file cannot be read or understood.`,
+Exit status 1: there is nothing to convert. 2: the file cannot be read or parsed.`,
 		Example: `  buoy convert /etc/keepalived/keepalived.conf > /etc/buoy/buoy.yaml
   buoy check /etc/buoy/buoy.yaml`,
 		Args: exactArgs(1),

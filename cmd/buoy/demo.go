@@ -13,14 +13,12 @@ func newDemoCommand() *cobra.Command {
 	var keep bool
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Watch three load balancers keep a floating IP, with a fake cloud on this machine",
-		Long: `Start three buoy daemons, each with a real HAProxy, and a fake DigitalOcean cloud. All use
-loopback addresses: this needs neither root nor an account, and nothing leaves this machine.
-Then kill HAProxy, freeze the leader and move the address behind buoy's back, and show who
-leads and what a client gets. Without root, the step with the bridge is skipped.
+		Short: "Watch failovers in a local cluster with a fake cloud",
+		Long: `Start three buoy daemons, each with a real HAProxy, and a fake DigitalOcean cloud. The demo then kills
+HAProxy, freezes the leader and moves the address by hand, and shows what a client sees. It uses only
+loopback addresses, needs no account, and cleans up when it ends. The step with the bridge needs root.
 
-Exit status 0: every step recovered. Everything is stopped and removed at the end, or with
-Ctrl-C.`,
+Exit status 0: the cluster recovered from every fault.`,
 		Example: "  buoy demo\n  buoy demo --keep",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP) // main handles SIGINT and SIGTERM.

@@ -23,18 +23,16 @@ func newDoctorCommand(g *globals) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find problems with this node before they matter",
-		Long: `Look for problems with this node, before its daemon starts or while it runs: the files that the
-configuration names, the rights of the token or the role, how the address arrives, HAProxy, ports,
-hooks, the clock, the other members, and settings that differ between them. It changes nothing.
+		Short: "Check this node for problems, and say how to fix them",
+		Long: `Check this node, whether or not its daemon runs: files, the permissions of the token or role, the network,
+HAProxy, ports, hooks, the clock, the other members, and settings that differ between them.
 
-Run it as root: it lets HAProxy test its files, and then checks as the user that the daemon
-runs as. "sudo buoy setup" offers to repair what it can.
+Run it as root, so that it can test haproxy.cfg and then check as the daemon's user. It changes
+nothing; "sudo buoy setup" offers to repair what it can.
 
-Exit status 0: no problem, but maybe warnings. 1: a problem. 2: the command line or the
-configuration is wrong.`,
+Exit status 0: no problems, but perhaps warnings. 1: a problem. 2: a wrong command line or configuration.`,
 		Example: `  sudo buoy doctor
-  sudo buoy doctor --json | jq -r '.[] | select(.state == "problem") | .remedy'`,
+  sudo buoy doctor --json | jq '.[] | select(.state == "problem") | .remedy'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := g.loadDaemonConfig()
 			if errors.Is(err, fs.ErrNotExist) && g.needsSetup() && g.doesDaemonRun(cmd.Context()) {

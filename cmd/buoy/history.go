@@ -19,22 +19,18 @@ func newHistoryCommand(g *globals) *cobra.Command {
 	var o historyCommand
 	cmd := &cobra.Command{
 		Use:   "history",
-		Short: "Show past moves of the address: when, why, and how long each stage took",
-		Long: `Show the last hundred moves of the address, newest last.
+		Short: "Show past failovers, with their causes and durations",
+		Long: `Show the last 100 moves of the address, newest last. The history is the same on all members, and
+survives restarts. TOTAL is the sum of these stages, which a narrow terminal leaves out:
 
-    DETECT   from the first sign of the fault until it was certain
-    ELECT    from then until the new leader could act
-    BRIDGE   from then while the bridge served the clients, if it did
-    CLAIM    from then until the cloud had accepted the move
-    CONFIRM  from then until the cloud showed the new holder
+  DETECT   from the first sign of the fault until it was confirmed
+  ELECT    electing a new leader
+  BRIDGE   waiting while the bridge served the clients, if it did
+  CLAIM    waiting for the cloud to accept the move
+  CONFIRM  waiting for the cloud to show the new holder
 
-TOTAL is their sum. A narrow terminal shows only that.
-
-All members have the same history. It survives restarts.
-
---faults adds the last hundred faults, also those that moved nothing: a crash that the bridge
-covered, a lost standby, a failure of all balancers. Each member keeps what it has seen, so the
-faults that only a lost member has seen are missing.`,
+--faults adds the last 100 faults, including those that caused no move, such as a lost standby. Each
+member records the faults that it sees, so faults seen only by a member that is down are missing.`,
 		Example: `  buoy history
   buoy history -n 5
   buoy history --faults --since 22:00
@@ -42,7 +38,7 @@ faults that only a lost member has seen are missing.`,
   buoy history --json | jq -r '.[-1].reason'`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd, g.newClient()) },
 	}
-	cmd.Flags().BoolVar(&o.withFaults, "faults", false, "also show the faults, whether they have moved the address or not")
+	cmd.Flags().BoolVar(&o.withFaults, "faults", false, "also show faults, including those that caused no move")
 	cmd.Flags().BoolVar(&o.asJSON, "json", false, "print JSON")
 	cmd.Flags().FuncP("lines", "n", "show only the newest `N` moves", func(text string) (err error) {
 		o.newest, err = strconv.Atoi(text)

@@ -15,9 +15,8 @@ func newHookCommand(g *globals) *cobra.Command {
 	test := &cobra.Command{
 		Use:   "test STATE",
 		Short: "Run the hooks for a state, and show their results",
-		Long: `Make the daemon run the hooks for this node's change to master, backup, fault or stop. They
-really run: a script that must not do its work in a test can check for BUOY_TEST=1 in its
-environment. The node's state does not change. Exit status 1: a hook has failed.`,
+		Long: `Make the daemon run the hooks for the state master, backup, fault or stop, without changing the node's
+state. The scripts really run, with BUOY_TEST=1 in their environment. Exit status 1: a hook failed.`,
 		Example: `  buoy hook test master
   buoy hook test fault --yes`,
 		ValidArgs: []string{"master", "backup", "fault", "stop"},

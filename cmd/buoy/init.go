@@ -14,14 +14,12 @@ func newInitCommand(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Make this node the first member of a new cluster",
-		Long: `Make this node the first member of a new cluster. Run this once, on one node; the others join
-it. It is refused if the node is a member already.
+		Long: `Make this node the first member of a new cluster. Run this once, on one node; the others join it.
 
-The node first asks the cloud which machine has the address, and that machine whether it
-belongs to a cluster. If it does, init is refused: two clusters would take the address from
-each other. --take-over creates the cluster anyway, and it takes the address.
+It is refused if the machine that has the address belongs to another cluster, because the two
+clusters would fight over the address. --take-over skips this check.
 
-With --paused the new cluster only watches until buoy resume, for example next to keepalived.`,
+With --paused, the new cluster only watches until "buoy resume", for example next to keepalived.`,
 		Example: `  buoy init
   buoy status`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -21,16 +21,14 @@ func newInviteCommand(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "invite",
 		Short: "Print a code that lets a new machine join the cluster",
-		Long: `Print a code for one new machine. "buoy setup" asks for it there. With the code, the machine gets
-the cluster's secret, the shared part of buoy.yaml, the files of alert URLs and the API token. A
-witness gets no token. On AWS there is none: each balancer needs an instance role instead.
+		Long: `Print a join code for one new or replacement machine, where "buoy setup" asks for it. With the code, the
+machine gets the cluster's secret, the shared part of buoy.yaml, the files with alert URLs, and the API
+token. A witness gets no token, and on AWS each balancer needs an instance role instead.
 
-The code is valid for an hour. Only this node's daemon knows it: a restart makes it invalid.
+The code is valid for an hour, or until this daemon restarts. Without a terminal, use --code-file.
 
-It also begins the replacement of a lost machine. If that was the standby of a pair, which has the
-only vote, it first asks whether that machine is gone for good, and then runs "buoy recover".
-
-Without a terminal, use --code-file to write the code to a new file that only you can read.`,
+If the standby of a pair is down, the command asks whether it is gone for good. If so, it first runs
+"buoy recover", because the standby has the pair's only vote.`,
 		Example: `  sudo buoy invite
   sudo buoy invite --no-token --code-file /root/code`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -13,12 +13,10 @@ func newKeygenCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "keygen",
 		Short: "Print a new cluster secret",
-		Long: `Print a new cluster secret: 32 random bytes in base64.
-
-All members of a cluster have the same secret file, which only its owner may read. Anyone who
-has the secret can act as a member.`,
+		Long: `Print a new cluster secret: 32 random bytes in base64. All members need the same secret, in a file that
+only the daemon's user can read. Anyone who has the secret can act as a member.`,
 		Example: `  (umask 077 && buoy keygen > /etc/buoy/secret)
-  chown buoy /etc/buoy/secret                 # the user that the daemon runs as
+  chown buoy /etc/buoy/secret
   scp -p /etc/buoy/secret lb2:/etc/buoy/ && ssh lb2 chown buoy /etc/buoy/secret`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			secret, err := peernet.GenerateSecret()

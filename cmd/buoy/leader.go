@@ -15,11 +15,10 @@ func newLeaderCommand(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "leader",
 		Short: "Print the leader's name",
-		Long: `Print the leader's name, alone on a line, as this node knows it. Exit status 1: no leader is
-known, or, with --self, it is another node.
+		Long: `Print the name of the Raft leader. Exit status 1: there is no leader or, with --self, it is another node.
 
-In a pair, the leader is the member without the address. To find the holder, use /master on the
-HTTP port.`,
+The leader does not always have the address; in a pair, the standby leads. To find the MASTER, use
+"buoy status", or /master on the HTTP port.`,
 		Example: `  buoy leader
   buoy leader --self && run-the-nightly-job`,
 		Args: cobra.MatchAll(cobra.NoArgs, func(*cobra.Command, []string) error {

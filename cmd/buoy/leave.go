@@ -15,11 +15,10 @@ import (
 func newLeaveCommand(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "leave",
-		Short: "Hand over, then leave the cluster for good",
-		Long: `Remove this node from its cluster for good. It hands over leadership and the address, and
-returns when the cloud has confirmed that and the others no longer count the node. The daemon
-continues as a node without a cluster, ready for "buoy join". For maintenance, use "buoy
-drain".`,
+		Short: "Remove this node from the cluster permanently",
+		Long: `Remove this node from its cluster permanently, after moving the address to another balancer. It is
+refused if no other balancer can take over, or if the others would lose their quorum. The daemon
+keeps running, ready for "buoy join". For maintenance, use "buoy drain" instead.`,
 		Example: `  buoy leave && systemctl disable --now buoy`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := g.newClient()
@@ -54,10 +53,9 @@ func newRemoveCommand(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove ID",
 		Short: "Remove a dead member from the cluster",
-		Long: `Remove a member that is gone for good, so that it no longer counts as a voter. If it answers,
-this is refused: run "buoy leave" there, or use --force. If it returns later, it starts as a
-node without a cluster. It still has the secret: replace that if the machine is in the wrong
-hands.`,
+		Long: `Remove a member that is gone for good, so that it no longer counts for the quorum. If it is still up,
+run "buoy leave" there instead, or use --force. A removed machine that comes back is no longer a
+member, but it still has the cluster's secret: replace the secret if you do not trust the machine.`,
 		Example:           `  buoy remove lb3`,
 		Args:              exactArgs(1),
 		ValidArgsFunction: completeMembers(g, func(view.Member) bool { return true }),
@@ -73,6 +71,6 @@ hands.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "remove it even if it answers")
+	cmd.Flags().BoolVar(&force, "force", false, "remove it even if it is still up")
 	return cmd
 }

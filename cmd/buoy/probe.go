@@ -35,26 +35,21 @@ func newProbeCommand(g *globals) *cobra.Command {
 	o := probeCommand{account: account{globals: g}}
 	cmd := &cobra.Command{
 		Use:   "probe IP --between ID1,ID2",
-		Short: "Measure how a reserved IP moves, by moving it",
-		Long: `Measure what the clouds do not document: how long it takes from the request to move a reserved
-IP until it is accepted, completed, shown by the API and by the metadata service, and until the
-new holder answers; what the API shows and refuses meanwhile; and, from a third machine, what
-happens to connections that are open. On one of the two machines, it also tries the probes by
-which the daemon finds out whether clients reach the holder.
+		Short: "Measure how long the cloud takes to move a floating IP",
+		Long: `Measure how long the cloud takes to move a floating IP: until the API accepts and completes the move,
+the metadata service shows it, and the new holder answers. On a third machine, it also shows what happens
+to open connections. On one of the two machines, it also tests the daemon's reachability checks.
 
-IT MOVES A LIVE ADDRESS back and forth between two machines, which can interrupt the service.
-Both machines should serve --url, with different answers if the first answer is to be measured.
-At the end, also on Ctrl-C, the address returns to where it was. One of the two must hold it, and
-buoy must be paused or not manage it.
+IT MOVES A LIVE ADDRESS back and forth between two machines, which can interrupt the service. One of
+them must have the address, and buoy must be paused or not manage it. Both should serve --url, with
+different responses. At the end, even after Ctrl-C, the address returns to where it was.
 
 ` + tokenHelp + `
-DIGITALOCEAN_API_URL sets another API URL.
 
-With --provider hetzner it measures a floating IP between two servers of Hetzner Cloud. The
-environment variable HCLOUD_TOKEN then has the token, with read & write access; HCLOUD_ENDPOINT
-sets another API URL. It is not for AWS.
+With --provider hetzner, put a read & write token into HCLOUD_TOKEN; HCLOUD_ENDPOINT overrides the
+API's URL. AWS is not supported.
 
-Exit status 0: measured, and the address is back. 1: anything else. 2: a wrong argument, or no token.`,
+Exit status 0: measured, and the address is back. 1: a failure. 2: a wrong argument, or no token.`,
 		Example: `  buoy probe 203.0.113.10 --between 123456789,123456790 --rounds 5
   buoy probe 203.0.113.10 --between 123456789,123456790 --yes --json > out.json
   buoy probe 203.0.113.10 --between 1234567,1234568 --provider hetzner`,
@@ -72,10 +67,10 @@ Exit status 0: measured, and the address is back. 1: anything else. 2: a wrong a
 	o.addFlags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&o.Cloud, "provider", probe.DigitalOcean, "the `cloud`: digitalocean or hetzner")
-	f.StringSliceVar(&o.between, "between", nil, "the `IDs` of two droplets or servers, both of which serve; required")
-	f.IntVar(&o.Rounds, "rounds", 5, "move it there and back this many `times`, 1 to 100")
+	f.StringSliceVar(&o.between, "between", nil, "the `IDs` of the two droplets or servers (required)")
+	f.IntVar(&o.Rounds, "rounds", 5, "`number` of moves there and back, 1 to 100")
 	f.StringVar(&o.URL, "url", "", "the `URL` of the service behind the address (default http://IP/)")
-	f.DurationVar(&o.Poll, "poll", 300*time.Millisecond, "read the API this `often`, 20ms to 5s; the API allows 250 requests a minute")
+	f.DurationVar(&o.Poll, "poll", 300*time.Millisecond, "`interval` between two reads of the API, 20ms to 5s; the API allows 250 requests a minute")
 	f.StringVar(&o.MetadataURL, "metadata-url", clouds.Of(probe.DigitalOcean).MetadataURL, "the metadata service's `URL`")
 	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&o.json, "json", false, "print the report as JSON")

@@ -15,19 +15,16 @@ func newRecoverCommand(g *globals) *cobra.Command {
 	o := daemon.RecoverOptions{Version: version}
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Continue with this node alone when most members are gone for good",
-		Long: `Make this node the only member of its cluster, after the majority was lost for good. Without a
-majority there is no other way to remove the lost members. Stop this daemon first. The
-command is refused if any other member answers. It keeps a copy of the old state. In a pair,
-the majority is the one member that has the vote.
+		Short: "Continue with this node alone after losing the quorum for good",
+		Long: `Make this node the only member of its cluster, after most members were lost for good. In a pair, use it
+if the member with the vote is lost. Stop this node's daemon first. A copy of the old state is kept.
 
-A member that does not answer may only be cut off. So the command asks the cloud, and tries the
-address. It is also refused if a lost member has the address and accepts clients there, or moves
-it meanwhile. --force overrides only this refusal.
+The command is refused if any other member answers. A silent member may only be isolated, so it is also
+refused if a lost member still serves or moves the address. --force overrides only the second check.
 
-A former member that returns and reaches this cluster gives up the old one, and "buoy status"
-there says how to join again. If most former members return and do not reach this cluster, there
-are two clusters, and both move the address.`,
+A former member that comes back and reaches this node gives up the old cluster, and "buoy status" there
+says how to rejoin. If most former members come back and cannot reach this node, you have a split
+brain: two clusters that both move the address.`,
 		Example: `  sudo systemctl stop buoy
   sudo -u buoy buoy recover
   sudo systemctl start buoy`,
@@ -50,6 +47,6 @@ are two clusters, and both move the address.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&o.Force, "force", false, "go on although a lost member serves the address, or moves it")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "continue even if a lost member still serves or moves the address")
 	return cmd
 }

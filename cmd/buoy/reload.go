@@ -14,13 +14,11 @@ import (
 func newReloadCommand(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "reload",
-		Short: "Apply the configuration file",
-		Long: `Make the daemon read its configuration again, and the files that it names. The address moves
-only if another node is now better. If there is an error, or a change that needs a
-restart, nothing changes. "systemctl reload buoy" runs this command.
+		Short: "Reload the configuration file",
+		Long: `Make the daemon reread its configuration and the files that it names, as "systemctl reload buoy" does.
+If the file has an error, or a change that needs a restart, the old configuration stays in use.
 
-Exit status 2: the new configuration was refused, and the old one stays in use. 1: the
-daemon has not answered.`,
+Exit status 1: the daemon did not answer. 2: the new configuration was refused.`,
 		Example: `  buoy reload || buoy check`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			changed, err := g.newClient().Reload(cmd.Context())

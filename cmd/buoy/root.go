@@ -29,11 +29,9 @@ func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "buoy",
 		Short: "Keep a floating IP on a healthy load balancer",
-		Long: `buoy keeps a floating IP on a healthy load balancer.
-
-Every load balancer runs one daemon. The daemons elect a leader. It points the address at
-a healthy balancer through the cloud's API, and keeps checking.`,
-		Example: `  sudo buoy setup                                  # on each machine
+		Long: `buoy keeps a floating IP on a healthy load balancer. Every balancer runs one daemon. The daemons
+elect a leader, which assigns the address to a healthy balancer through the cloud's API.`,
+		Example: `  sudo buoy setup        # on each machine
   buoy status --watch`,
 		Version:       version,
 		Args:          withUsageError(unknownCommand),
@@ -57,7 +55,7 @@ a healthy balancer through the cloud's API, and keeps checking.`,
 	root.SetVersionTemplate("buoy {{.Version}}\n")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return &usageError{cmd.CommandPath(), err} })
 	root.PersistentFlags().StringVar(&g.config, "config", g.config, "configuration `file` (env BUOY_CONFIG)")
-	root.PersistentFlags().StringVar(&g.socket, "socket", "", "unix `socket` of the daemon (env BUOY_SOCKET; default: the one in the configuration)")
+	root.PersistentFlags().StringVar(&g.socket, "socket", "", "`path` of the daemon's socket (env BUOY_SOCKET; default: from the configuration)")
 	cobra.EnableCommandSorting = false
 	for _, group := range newHelpSections(g) {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})

@@ -1,6 +1,7 @@
 package output
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"regexp"
@@ -11,8 +12,8 @@ import (
 const (
 	// minTextWidth is the narrowest column for text beside a label. With less room, the terminal breaks the lines.
 	minTextWidth = 20
-	// maxHelpWidth limits the letters on a line of help, because longer lines are hard to read.
-	maxHelpWidth = 100
+	// helpWidth is the width of help texts, except on a terminal that is narrower.
+	helpWidth = 80
 )
 
 // verbatimLine matches lines that must not be wrapped: the lines of a diff, and numbered lines of a configuration.
@@ -67,18 +68,16 @@ func wrapLine(text string, indent, width int) string {
 	return b.String()
 }
 
-// Help prints a help text. On a terminal, it wraps paragraphs to the terminal's width, and keeps each description beside
-// its flag or command.
-func Help(w io.Writer, text string) { fmt.Fprint(w, formatHelp(text, min(Width(w), maxHelpWidth))) }
+// Help prints a help text. It wraps paragraphs, and keeps each description beside its flag or command.
+func Help(w io.Writer, text string) {
+	fmt.Fprint(w, formatHelp(text, min(cmp.Or(Width(w), helpWidth), helpWidth)))
+}
 
 // descriptionLine matches a flag or a command, the spaces after it and its description, but not an example with a comment.
 var descriptionLine = regexp.MustCompile(`^( +\S+(?: \S+)*  +)([^ #].*)$`)
 
-// formatHelp wraps the paragraphs and descriptions of a help text to width. With the width 0, the text stays as it is.
+// formatHelp wraps the paragraphs and descriptions of a help text to width.
 func formatHelp(text string, width int) string {
-	if width == 0 {
-		return text
-	}
 	var lines []string
 	inParagraph := false // the previous line belongs to a paragraph
 	for line := range strings.SplitSeq(text, "\n") {
