@@ -55,6 +55,9 @@ writes "pair: true", also into the buoy.yaml of a member. Run it on both.`,
 				}
 			}
 			s := g.newSetup(cmd, o)
+			if socket := g.explicitSocket(); socket != g.configuredSocket() {
+				s.Socket = socket
+			}
 			run := s.Run
 			if bridge {
 				run = s.Bridge

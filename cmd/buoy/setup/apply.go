@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -187,7 +188,8 @@ func (s *Setup) joinCluster(ctx context.Context, m *machineFacts, p *plan) error
 
 // awaitStatus polls the daemon's status until done accepts it. what is printed if the wait takes more than a moment.
 func (s *Setup) awaitStatus(ctx context.Context, timeout time.Duration, what string, done func(view.Status) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	timedOut := remedy.Add(fmt.Errorf("timed out after %v %s", timeout, what), `see why with "buoy status" and "journalctl -u buoy"`)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timedOut)
 	defer cancel()
 	defer s.printIfSlow("%s", what)()
 	for {
@@ -196,7 +198,7 @@ func (s *Setup) awaitStatus(ctx context.Context, timeout time.Duration, what str
 			return nil
 		}
 		if clock.Sleep(ctx, pollInterval) != nil {
-			return errors.Join(ctx.Err(), err)
+			return context.Cause(ctx)
 		}
 	}
 }

@@ -29,6 +29,8 @@ func (s *Setup) Bridge(ctx context.Context) error {
 	if !usesHAProxy(m.config) {
 		return errors.New("the bridge needs HAProxy, but this node checks another load balancer")
 	}
+	s.printUnappliedFlags(ctx, m, actionStay)
+	s.printUnusedNoToken(m)
 	p, err := s.planBridge(ctx, m)
 	if errors.Is(err, errStopped) {
 		return remedy.Add(errStopped, `start it with "sudo buoy setup", then try again`)

@@ -10,14 +10,10 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// readCodeOrToken gets the invitation code, which decides whether this machine joins a cluster. The same prompt accepts an
+// readCodeOrToken prompts for the invitation code, which decides whether this machine joins a cluster. The same prompt accepts an
 // API token, which the first machine needs instead if its cloud has tokens. Without a cloud, planLayer2 prompts for the code
 // or an address.
 func (s *Setup) readCodeOrToken(ctx context.Context, m *machineFacts) (err error) {
-	if s.CodeFile != "" {
-		s.code, err = s.readSecret(s.CodeFile)
-		return err
-	}
 	if s.Join != "" || s.Yes || s.TakeOver || len(s.IPs) > 0 || s.TokenFile != "" || !s.Terminal.IsTerminal() {
 		return nil
 	}

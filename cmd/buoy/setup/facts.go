@@ -48,6 +48,13 @@ func (s *Setup) gatherFacts(ctx context.Context) (*machineFacts, error) {
 	}
 	if status, err := s.Client().Status(ctx); err == nil {
 		m.status = &status
+	} else if s.Socket != "" && !s.Machine.unitMentions(ctx, s.Socket) {
+		return nil, remedy.Add(fmt.Errorf("no daemon answers at %s, and buoy.service would not listen there", s.Socket),
+			"leave out --socket and BUOY_SOCKET, or set socket in %s", s.Config)
+	}
+	s.code, err = s.readSecret(s.CodeFile)
+	if err != nil && m.config == nil { // A machine with a configuration may not need the code, whose file may be gone by now.
+		return nil, fmt.Errorf("--code-file: %w", err)
 	}
 	if m.config != nil {
 		m.name = m.config.Node.ID

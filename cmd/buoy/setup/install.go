@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/netip"
 
+	"github.com/buoy-lb/buoy/cluster/peernet"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -34,6 +36,7 @@ type Options struct {
 type Setup struct {
 	Options
 	Config   string // the path of buoy.yaml
+	Socket   string // the daemon's socket, if the operator has named another one than buoy.yaml does
 	Version  string
 	Terminal prompt.Terminal
 	Out      io.Writer
@@ -44,6 +47,7 @@ type Setup struct {
 	haproxyFile string // the path of haproxy.cfg
 	code        string // the code from `buoy invite`; "" until it is known
 	hasRepaired bool   // this run has made a repair
+	hasInvited  bool   // this run has printed a code
 	token       string // the API token that was typed in place of a code, or ""
 }
 
@@ -56,23 +60,23 @@ func (s *Setup) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	defer s.printUnusedNoToken(m)
 	if m.haproxy != nil {
 		if note := m.haproxy.DescribeUncheckedServers(); note != "" {
 			s.printText("Note: %s.", note)
 		}
 	}
-	switch {
-	case m.isMember() && s.Pair:
-		return errors.Join(s.forgetJoin(), s.pairMember(ctx, m))
-	case m.isMember():
-		return errors.Join(s.forgetJoin(), s.repairMember(ctx, m))
-	case s.Pair && m.config == nil && m.haproxy == nil:
+	if m.isMember() {
+		return errors.Join(s.forgetJoin(), s.updateMember(ctx, m))
+	}
+	if s.Pair && m.config == nil && m.haproxy == nil {
 		return refusePair(obstacleWitness)
 	}
 	p, err := s.makePlan(ctx, m)
 	if err != nil {
 		return err
 	}
+	s.printUnappliedFlags(ctx, m, p.action)
 	if err := s.confirmPlan(ctx, p); err != nil || s.Print {
 		return err
 	}
@@ -81,6 +85,9 @@ func (s *Setup) Run(ctx context.Context) error {
 
 // makePlan prompts for what is still unknown, and returns all changes that this machine needs.
 func (s *Setup) makePlan(ctx context.Context, m *machineFacts) (*plan, error) {
+	if member := peernet.AddressIn(s.code); s.Join == "" && m.config != nil && config.IsHostPort(member) {
+		s.Join = member // A machine that has left its cluster, or has stopped halfway, joins the member that the code names.
+	}
 	interrupted, err := s.resumeJoin(m)
 	if err != nil {
 		return nil, err
@@ -88,13 +95,13 @@ func (s *Setup) makePlan(ctx context.Context, m *machineFacts) (*plan, error) {
 	if m.config != nil && !s.belongsToOtherCluster(ctx, m) {
 		return s.planWithExistingConfig(ctx, m)
 	}
-	if !interrupted || s.CodeFile != "" {
+	if !interrupted && s.CodeFile == "" {
 		// An interrupted join skips this prompt: planJoin prompts for the code, and accepts no token.
 		if err := s.readCodeOrToken(ctx, m); err != nil {
 			return nil, err
 		}
 	}
-	if interrupted || s.Join != "" || s.code != "" {
+	if interrupted || s.Join != "" || s.CodeFile != "" || s.code != "" {
 		return s.planJoin(ctx, m)
 	}
 	return s.planFirst(ctx, m)

@@ -46,7 +46,8 @@ type Machine struct {
 	canDaemonRead func(path string) bool
 	unitDir       string // where systemd finds the operator's additions to units
 	credentialDir string // where systemd puts the credentials of the running daemon
-	runDoctor     func(ctx context.Context, config string) ([]doctor.Finding, error)
+	unitMentions  func(ctx context.Context, path string) bool
+	runDoctor     func(ctx context.Context, config, socket string) ([]doctor.Finding, error)
 	runRecover    func(ctx context.Context, config string) error
 
 	findHAProxy   func() (*haproxycfg.Running, error)               // errStopped if it is installed, and does not run
@@ -65,7 +66,8 @@ func ThisMachine() Machine {
 		findDaemonUID: findDaemonUID, systemctl: runSystemctl, unitDir: "/etc/systemd/system", runDoctor: runDoctor, runRecover: runRecover,
 		findHAProxy: findRunningHAProxy, explainStart: haproxycfg.ExplainFailedStart, canDaemonOpen: canDaemonOpen, canDaemonRead: canDaemonRead,
 		findCloud:     func(ctx context.Context) (clouds.Cloud, assigner.Place, bool) { return wiring.FindCloud(ctx, "") },
-		findInterface: findInterface, findHolder: findHolderOnLink, checkListen: peernet.CheckListen, credentialDir: "/run/credentials/buoy.service",
+		findInterface: findInterface, findHolder: findHolderOnLink, checkListen: peernet.CheckListen,
+		unitMentions: unitMentions, credentialDir: "/run/credentials/buoy.service",
 	}
 }
 
@@ -93,11 +95,22 @@ func runSystemctl(ctx context.Context, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	out, err := program.Run(ctx, append([]string{"systemctl"}, args...), nil)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("systemctl did not finish within %v", startTimeout)
+	}
 	if message := strings.TrimSpace(out.Stderr); err != nil && message != "" {
 		first, _, _ := strings.Cut(message, "\n")
 		return errors.New(first)
 	}
 	return err
+}
+
+// unitMentions reports whether the command line or the environment of buoy.service contains path.
+func unitMentions(ctx context.Context, path string) bool {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	out, err := program.Run(ctx, []string{"systemctl", "show", "--property=ExecStart,Environment", "buoy.service"}, nil)
+	return err == nil && strings.Contains(out.Stdout, path)
 }
 
 // errStopped means that HAProxy is installed, and does not run.
@@ -113,7 +126,7 @@ func findRunningHAProxy() (*haproxycfg.Running, error) {
 
 // runDoctor returns the findings of `buoy doctor`. The doctor runs in a process of its own, because it gives up root's
 // rights.
-func runDoctor(ctx context.Context, config string) (found []doctor.Finding, err error) {
+func runDoctor(ctx context.Context, config, socket string) (found []doctor.Finding, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -122,6 +135,7 @@ func runDoctor(ctx context.Context, config string) (found []doctor.Finding, err 
 	defer cancel()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, self, "doctor", "--json", "--config", config)
+	cmd.Env = append(os.Environ(), "BUOY_SOCKET="+socket)
 	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
 	out, err := cmd.Output()
 	parseErr := json.Unmarshal(out, &found)

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -177,7 +178,7 @@ func (f *fakeMachine) systemctl(_ context.Context, args ...string) error {
 	return f.act("%s", command)
 }
 
-func (f *fakeMachine) examine(context.Context, string) ([]doctor.Finding, error) {
+func (f *fakeMachine) examine(context.Context, string, string) ([]doctor.Finding, error) {
 	found := []doctor.Finding{{Check: "clock", State: doctor.OK}, {Check: "cloud", State: doctor.Skipped}}
 	for i, x := range f.faults {
 		hasBegun := x.from == "" || slices.Contains(f.actions, x.from)
@@ -254,7 +255,7 @@ func (f *fakeMachine) updatePair() {
 // prepare returns a run on this machine, at a terminal if something is typed.
 func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder) {
 	f.t.Helper()
-	o.Name, o.Listen = "lb1", addr("10.114.0.2")
+	o.Name, o.Listen = cmp.Or(o.Name, "lb1"), cmp.Or(o.Listen, addr("10.114.0.2"))
 	shown := &strings.Builder{}
 	s := &Setup{Options: o, Config: f.path("buoy.yaml"), Out: shown, Client: func() Daemon { return f }}
 	s.Terminal = prompt.Terminal{In: strings.NewReader(""), Out: shown}
@@ -268,6 +269,7 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 	s.Machine = Machine{
 		findDaemonUID: func(bool) (int, error) { return os.Getuid(), nil },
 		systemctl:     f.systemctl, unitDir: f.dir, credentialDir: f.path("credentials"), runDoctor: f.examine, findHAProxy: f.findHAProxy,
+		unitMentions:  func(_ context.Context, path string) bool { return path == f.path("buoy.yaml") },
 		canDaemonRead: func(string) bool { return true },
 		explainStart:  func(context.Context, time.Time) string { return "unknown keyword 'bnd'" },
 		canDaemonOpen: func(socket string) bool {

@@ -20,10 +20,15 @@ const electionTimeout = 5 * time.Second
 
 var errLostContact = remedy.Add(errors.New("this node has lost contact with its cluster"), `see why with "buoy status"`)
 
-// repairMember offers the repairs that a member needs, and prints the findings that remain.
-func (s *Setup) repairMember(ctx context.Context, m *machineFacts) error {
+// updateMember applies the flags to a machine that is a member already. Without --pair, it also offers the repairs that the
+// member needs, and prints the findings that remain.
+func (s *Setup) updateMember(ctx context.Context, m *machineFacts) error {
 	if err := s.checkSameCluster(ctx, m); err != nil {
 		return err
+	}
+	s.printUnappliedFlags(ctx, m, actionStay)
+	if s.Pair {
+		return s.pairMember(ctx, m)
 	}
 	if err := s.rotateToken(ctx, m); err != nil {
 		return err
@@ -90,11 +95,7 @@ func (s *Setup) explainLostConfig(status view.Status) error {
 
 // checkSameCluster returns an error if --join names a member of another cluster.
 func (s *Setup) checkSameCluster(ctx context.Context, m *machineFacts) error {
-	if s.Join == "" {
-		return nil
-	}
 	if !s.belongsToOtherCluster(ctx, m) {
-		s.printText("%s is already in cluster %s.", m.status.Self, m.status.Cluster)
 		return nil
 	}
 	leave := "sudo buoy leave"
@@ -144,7 +145,7 @@ func (s *Setup) awaitSettled(ctx context.Context, m *machineFacts) error {
 // collectFindings returns the doctor's problems and warnings, and a warning if haproxy.cfg lacks lines.
 func (s *Setup) collectFindings(ctx context.Context, m *machineFacts) ([]doctor.Finding, error) {
 	defer s.printIfSlow("examining this machine, as buoy doctor does")()
-	found, err := s.Machine.runDoctor(ctx, s.Config)
+	found, err := s.Machine.runDoctor(ctx, s.Config, s.Socket)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}

@@ -144,13 +144,8 @@ func TestRevokedTokenIsReplaced(t *testing.T) {
 
 func TestNewTokenOnAMachineThatIsNoMember(t *testing.T) {
 	t.Run("it has a configuration", func(t *testing.T) {
-		f := newFakeMember(t)
+		f := newConfiguredMachine(t)
 		f.moveToDigitalOcean()
-		f.startHAProxy(siteConfig + monitorLine)
-		_, secret := newMember(t)
-		f.write("secret", secret)
-		f.write("buoy.yaml", f.read("buoy.yaml")+"secret_file: "+f.path("secret")+"\n")
-		f.status = nil
 		f.succeeds(Options{Yes: true, TokenFile: "new"}, "")
 		f.wantToken(newToken)
 	})

@@ -103,9 +103,6 @@ func (s *Setup) planPairKey(m *machineFacts) (string, error) {
 
 // pairMember gives a machine that is a member already the key, and prints what is left to do.
 func (s *Setup) pairMember(ctx context.Context, m *machineFacts) error {
-	if err := s.checkSameCluster(ctx, m); err != nil {
-		return err
-	}
 	edited, err := s.planPairKey(m)
 	if err == nil {
 		err = s.rotateToken(ctx, m)

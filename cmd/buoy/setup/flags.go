@@ -1,0 +1,93 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/buoy-lb/buoy/cluster/peernet"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// printUnappliedFlags prints a notice for each flag that asks for something else than this machine has or will get. It compares
+// the flags with the resulting configuration, so one table covers each state of a machine. next is what setup is about to do.
+//
+// --yes and --print always apply, and --pair and --bridge either apply or fail. The notice for --no-token comes at the end of Run.
+func (s *Setup) printUnappliedFlags(ctx context.Context, m *machineFacts, next action) {
+	const restart, leave = `run "sudo systemctl restart buoy"`, `To join another cluster, first run "sudo buoy leave"`
+	c := m.config
+	name, _, _ := strings.Cut(s.Name, ".")
+	isListening := s.Listen == c.Node.Listen.Addr() || s.Listen == c.Node.Advertise.Addr()
+	hasSameIPs := slices.Equal(sortAddrs(s.IPs), sortAddrs(m.listFloatingIPs()))
+	joins := next == actionJoin || m.hasMemberAt(s.Join) || m.hasMemberAt(peernet.AddressIn(s.code))
+	isHolder := m.isMember() && slices.ContainsFunc(m.status.Addresses, func(a view.Address) bool { return a.Holder == m.name })
+	member := fmt.Sprintf("%s is already in cluster %s", m.name, c.Cluster)
+	for _, notice := range []struct {
+		flag        string
+		isUnapplied bool
+		text        string
+	}{
+		{"--name", name != "" && name != c.Node.ID,
+			fmt.Sprintf(`this machine is %s. To rename it, run "sudo buoy leave", set node.id in %s, restart buoy, and join again`, c.Node.ID, s.Config)},
+		{"--listen", s.Listen.IsValid() && !isListening,
+			fmt.Sprintf("buoy listens at %s. Set node.listen in %s, and %s", c.Node.Listen, s.Config, restart)},
+		{"--ip", len(s.IPs) > 0 && !hasSameIPs,
+			fmt.Sprintf("the configuration has other addresses. Edit floating_ips in %s on each balancer, and restart buoy on one at a time", s.Config)},
+		{"--witness", s.Witness && c.Node.Role != config.RoleWitness,
+			fmt.Sprintf("this machine is a balancer. Set node.role: witness in %s, and %s", s.Config, restart)},
+		{"--layer2", s.Layer2 && c.Provider.Layer2 == nil,
+			fmt.Sprintf("the configuration does not use layer2. Change provider in %s on each balancer, and %s", s.Config, restart)},
+		{"--token-file", s.TokenFile != "" && s.explainUnusedToken(m) != "", s.explainUnusedToken(m)},
+		{"--join", s.Join != "" && next == actionStay && !m.hasMemberAt(s.Join), member + ", which has no member at that address. " + leave},
+		{"--code-file", s.CodeFile != "" && !joins && next == actionStay, member + ". " + leave},
+		{"--code-file", s.CodeFile != "" && s.Join == "" && next != actionStay,
+			"the file is unreadable, or names no member. To join a cluster, add --join with the address of a member"},
+		{"--replace", s.Replace && !joins,
+			`this machine is not joining a cluster. Use it with --join or --code-file on the new machine, or run "sudo buoy remove NAME"`},
+		{"--take-over", s.TakeOver && !isHolder && (next == actionJoin || next == actionStay),
+			`it only applies to a new cluster. To move the address within this cluster, run "sudo buoy transfer NAME"`},
+		{"--config", s.Config != config.DefaultPath && !s.Machine.unitMentions(ctx, s.Config),
+			fmt.Sprintf(`setup uses that file, but buoy.service does not. Copy it to %s, or set BUOY_CONFIG with "sudo systemctl edit buoy"`, config.DefaultPath)},
+	} {
+		if notice.isUnapplied {
+			s.printUnapplied(notice.flag, notice.text)
+		}
+	}
+}
+
+// printUnapplied says that a flag was not applied. text says why, and what to do instead.
+func (s *Setup) printUnapplied(flag, text string) {
+	output.Progress(s.Terminal.Out, "%s was not applied: %s.", flag, text)
+}
+
+// printUnusedNoToken prints the notice for --no-token, if this run has printed no code to which the flag could apply.
+func (s *Setup) printUnusedNoToken(m *machineFacts) {
+	if s.NoToken && !s.hasInvited && m.cloud.HasToken() {
+		s.printUnapplied("--no-token", `setup has printed no code. For a code without the token, run "sudo buoy invite --no-token"`)
+	}
+}
+
+// hasMemberAt reports whether this machine is in a cluster that has a member at this host:port.
+func (m *machineFacts) hasMemberAt(address string) bool {
+	return m.isMember() && slices.ContainsFunc(m.status.Members, func(o view.Member) bool { return o.Address == address })
+}
+
+// listFloatingIPs returns the configured floating IPs. A witness has none in its configuration, but learns them as a member.
+func (m *machineFacts) listFloatingIPs() (all []netip.Addr) {
+	if len(m.config.FloatingIPs) > 0 || m.status == nil {
+		return m.config.FloatingIPs
+	}
+	for _, a := range m.status.Addresses {
+		all = append(all, a.IP)
+	}
+	return all
+}
+
+// sortAddrs returns a sorted copy of all, without duplicates.
+func sortAddrs(all []netip.Addr) []netip.Addr {
+	return slices.Compact(slices.SortedFunc(slices.Values(all), netip.Addr.Compare))
+}
