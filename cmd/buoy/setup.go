@@ -17,30 +17,36 @@ func newSetupCommand(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "setup",
 		Short: "Set up this machine as a member of a cluster",
-		Long: `Make this machine a member of a cluster. setup detects the cloud, the addresses and how HAProxy
-is configured, asks for the rest, shows what it would add to haproxy.cfg, and starts after one
-question. At the end it prints a code, with which the next machine joins.
+		Long: `Make this machine a member of a cluster. setup detects the cloud, the addresses
+and HAProxy's configuration, asks for the rest, and shows its changes to
+haproxy.cfg before it applies them. At the end it prints a code with which the
+next machine joins. Without a terminal, flags and files replace the answers.
 
-On AWS it needs no token. It tests the instance's role with a dry run, and prints the IAM policy
-if rights are missing.
+On AWS it needs no token. It tests the instance's role with a dry run, and
+prints the IAM policy if permissions are missing.
 
-It creates no second cluster: if the machine that has the address is in one, setup stops and
-prints the command to join it. --take-over creates the cluster anyway, and takes the address.
+It does not create a second cluster: if the address is held by a member of one,
+setup stops and prints the command to join it. --take-over creates the cluster
+anyway, and takes the address.
 
-You can run it again at any time: it only does what is missing, and a join that was interrupted
-goes on without a new code. On a member it examines the machine as buoy doctor does, offers each
-repair that it can make, and shows what remains. It fails if a repair is still needed at the end.
-Without a terminal, flags and files replace the answers.
+You can run it again at any time: it only does what is missing, and resumes an
+interrupted join without a new code. On a member it runs the checks of buoy
+doctor and offers the repairs that it can make. It fails if a repair is still
+needed at the end. If a flag cannot be applied, setup says what to do instead.
 
-With --bridge it adds the lines to haproxy.cfg that let the other balancers relay clients to this
-one, and enables the bridge. Run it on each balancer.
+On a member, --token-file tests a new API token and installs it, without a
+restart. Run it on each balancer.
 
-With --pair, two balancers in a cloud need no third machine. It says what a pair gives up, and
-writes "pair: true", also into the buoy.yaml of a member. Run it on both.`,
+With --bridge it adds the lines to haproxy.cfg that let the other balancers
+relay clients to this one, and enables the bridge. Run it on each balancer.
+
+With --pair, two balancers in a cloud need no third machine. It lists the limits
+of a pair, and writes "pair: true" into buoy.yaml. Run it on both.`,
 		Example: `  sudo buoy setup
   sudo buoy setup --pair
   sudo buoy setup --bridge
-  sudo buoy setup --yes --code-file /root/code`,
+  sudo buoy setup --yes --code-file /root/code
+  sudo buoy setup --yes --token-file /root/token`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if o.Join != "" && o.TakeOver {
 				return &usageError{cmd.CommandPath(), errors.New("--join joins a cluster, and --take-over creates one: use only one")}
@@ -83,9 +89,9 @@ writes "pair: true", also into the buoy.yaml of a member. Run it on both.`,
 		}
 		return nil
 	})
-	f.BoolVar(&o.Witness, "witness", false, "this machine only votes, and never has the address")
+	f.BoolVar(&o.Witness, "witness", false, "join as a witness, which votes but never holds the address")
 	f.BoolVar(&o.Pair, "pair", false, "this machine is one of only two balancers in a cloud")
-	f.BoolVar(&o.TakeOver, "take-over", false, "create a cluster even if another machine has the address, and take it")
+	f.BoolVar(&o.TakeOver, "take-over", false, "create a cluster, and take the address even if another machine holds it")
 	f.BoolVar(&o.Layer2, "layer2", false, "share an address of this network, even in an unknown cloud")
 	f.BoolVar(&o.Replace, "replace", false, "replace the member that has this machine's name")
 	f.StringVar(&o.TokenFile, "token-file", "", "read the API token from this `file`; - is standard input")

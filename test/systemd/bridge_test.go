@@ -38,11 +38,11 @@ func TestBridge(t *testing.T) {
 	lb1 := all[0]
 	lb1.until("both are members", "buoy status", "2 of 2 answer")
 	for _, m := range all {
-		if out := m.run("buoy setup --yes --bridge"); !strings.Contains(out, "only through the bridge. It resets others") {
+		if out := m.run("buoy setup --yes --bridge"); !strings.Contains(out, "It resets their other connections") {
 			t.Errorf("it does not say what the lines change for the others:\n%s", out)
 		}
 		m.run("systemctl disable buoy-bridge; buoy setup --print --bridge; if systemctl is-enabled buoy-bridge; then exit 1; fi")
-		m.until("nothing is left to add", "buoy setup --yes --bridge", "has the lines for the bridge.\n  the bridge is enabled\n")
+		m.until("nothing is left to add", "buoy setup --yes --bridge", "is already set up for the bridge.\n  the bridge is enabled\n")
 	}
 	holds(t, cloud, 1)
 	lb1.until("the bridge knows its address", "journalctl --no-pager --unit buoy-bridge", "bridge ready: clients=[10.17.0.5:80]")

@@ -57,7 +57,7 @@ func TestAnotherToken(t *testing.T) {
 	if out := m.try("buoy setup --yes --token-file weak 2>&1"); !strings.Contains(out, "the token lacks the scope reserved_ip:update; install another token with") {
 		t.Errorf("setup does not say what the token lacks:\n%s", out)
 	}
-	if out := m.types("sudo buoy setup", apiToken); !strings.Contains(out, "This remains:") || !strings.Contains(out, "sudo buoy invite") {
+	if out := m.types("sudo buoy setup", apiToken); !strings.Contains(out, "Remaining issues:") || !strings.Contains(out, "sudo buoy invite") {
 		t.Error("with the other token, setup does not go on to say that the cluster is too small")
 	}
 	s.served("lb1")

@@ -104,10 +104,10 @@ func explainNoAddress(m *machineFacts, all []assigner.Address) error {
 func (s *Setup) confirmTakingAddress(ctx context.Context, m *machineFacts, a *account, x assigner.Address) error {
 	switch x.Holder {
 	case m.place.Instance:
-		s.printText("The floating IP %s is here. buoy will keep it on a healthy balancer.", x.IP)
+		s.printText("The floating IP %s is assigned to this machine. buoy will keep it on a healthy balancer.", x.IP)
 		return nil
 	case "":
-		s.printText("The floating IP %s is free. buoy will move it here.", x.IP)
+		s.printText("The floating IP %s is unassigned. buoy will move it here.", x.IP)
 		return nil
 	}
 	holder := a.findInstance(ctx, x.Holder)

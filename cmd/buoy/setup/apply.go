@@ -88,7 +88,7 @@ func (s *Setup) changeHAProxy(ctx context.Context, m *machineFacts, p *plan) err
 		return err
 	}
 	if len(p.haproxy.Added) > 0 {
-		s.printText("  haproxy.cfg was changed; the old one is %s", filepath.Base(m.haproxy.Backup))
+		s.printText("  updated haproxy.cfg (backup: %s)", filepath.Base(m.haproxy.Backup))
 	}
 	if p.haproxy.Monitor != "" {
 		s.printText("  HAProxy answers at %s", p.haproxy.Monitor)
@@ -108,7 +108,7 @@ func (s *Setup) becomeMember(ctx context.Context, m *machineFacts, p *plan) erro
 			break
 		}
 		if !s.TakeOver {
-			s.printText("buoy runs, and joins the cluster as soon as it can. See what it waits for:\n    buoy status")
+			s.printText("buoy is running, and will join the cluster as soon as it can. To see its progress:\n    buoy status")
 			return ctx.Err()
 		}
 		err = s.createCluster(ctx, m, p)
@@ -116,7 +116,7 @@ func (s *Setup) becomeMember(ctx context.Context, m *machineFacts, p *plan) erro
 		err = s.joinCluster(ctx, m, p)
 	case len(status.Members) > 0:
 		// The machine is a member whose daemon was stopped.
-		err = s.awaitStatus(ctx, catchUpTimeout, "waiting until this node has caught up", isCaughtUp)
+		err = s.awaitStatus(ctx, catchUpTimeout, "waiting for this node to sync with the cluster", isCaughtUp)
 	default:
 		err = s.createCluster(ctx, m, p)
 	}
@@ -144,7 +144,7 @@ func isCaughtUp(v view.Status) bool {
 
 // createCluster creates a new cluster, and waits until its addresses have a holder.
 func (s *Setup) createCluster(ctx context.Context, m *machineFacts, p *plan) error {
-	stopNotice := s.printIfSlow("looking for another cluster that has the address")
+	stopNotice := s.printIfSlow("checking that no other cluster holds the address")
 	notes, err := s.Client().Init(ctx, s.TakeOver, p.action == actionCreatePaused)
 	stopNotice()
 	for _, note := range notes {
@@ -165,7 +165,7 @@ func (s *Setup) createCluster(ctx context.Context, m *machineFacts, p *plan) err
 
 // joinCluster makes this machine a member.
 func (s *Setup) joinCluster(ctx context.Context, m *machineFacts, p *plan) error {
-	stopNotice := s.printIfSlow("waiting until %s has the cluster's log, and can vote", m.name)
+	stopNotice := s.printIfSlow("waiting for %s to sync with the cluster", m.name)
 	err := s.Client().Join(ctx, s.Join, p.replace, func(string) {})
 	stopNotice()
 	if err != nil {

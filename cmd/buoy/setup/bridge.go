@@ -24,7 +24,7 @@ func (s *Setup) Bridge(ctx context.Context) error {
 		return remedy.Add(errors.New("this machine is not in a cluster yet"), `first run "sudo buoy setup"`)
 	}
 	if err := bridge.Check(m.config); err != nil {
-		return fmt.Errorf("no bridge here: %w", err)
+		return fmt.Errorf("this machine cannot run the bridge: %w", err)
 	}
 	if !usesHAProxy(m.config) {
 		return errors.New("the bridge needs HAProxy, but this node checks another load balancer")
@@ -42,7 +42,7 @@ func (s *Setup) Bridge(ctx context.Context) error {
 		return err
 	}
 	if len(p.haproxy.Added) == 0 {
-		s.printText("haproxy.cfg has the lines for the bridge.")
+		s.printText("haproxy.cfg is already set up for the bridge.")
 	} else {
 		err = s.confirmBridge(ctx, m, p)
 	}
@@ -55,7 +55,7 @@ func (s *Setup) Bridge(ctx context.Context) error {
 	if err := s.startBridge(ctx); err != nil {
 		return err
 	}
-	s.printText("  the bridge is enabled\n\nWhen all balancers have one, see whether it can relay clients:\n\n    sudo buoy doctor")
+	s.printText("  the bridge is enabled\n\nOnce it is enabled on all balancers, check that it can relay clients:\n\n    sudo buoy doctor")
 	return nil
 }
 
@@ -109,15 +109,15 @@ func (s *Setup) offerBridgeAfterJoin(ctx context.Context, m *machineFacts, statu
 	where := "each of the other balancers"
 	if err != nil {
 		where = "this balancer and on the others"
-		output.Progress(s.Terminal.Out, "the lines for the bridge are still missing: %v", err)
+		output.Progress(s.Terminal.Out, "haproxy.cfg is not set up for the bridge yet: %v", err)
 	}
-	s.printText("\nSo that the bridge works in both directions, run on\n%s:\n\n    sudo buoy setup", where)
+	s.printText("\nTo make the bridge work in both directions, run on\n%s:\n\n    sudo buoy setup", where)
 	return nil
 }
 
 // confirmBridge prints what the lines change for the other balancers, and prompts for permission.
 func (s *Setup) confirmBridge(ctx context.Context, m *machineFacts, p *plan) error {
-	s.printText("With these lines, HAProxy takes connections from the other balancers to\n%s only through the bridge. It resets others, such as those of curl.", m.private)
+	s.printText("With the bridge, HAProxy expects the PROXY protocol from the other balancers on %s. It resets their other connections, such as those of curl.", m.private)
 	return s.confirmPlan(ctx, p)
 }
 

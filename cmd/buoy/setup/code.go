@@ -21,14 +21,14 @@ func (s *Setup) readCodeOrToken(ctx context.Context, m *machineFacts) (err error
 		return nil
 	}
 	if m.haproxy == nil || !m.cloud.HasToken() || fileExists(s.pathBesideConfig(m.cloud.TokenFile)) {
-		prompt := "Code from another balancer (Enter: this is the first): "
+		prompt := "Code from another balancer (or Enter to create a cluster): "
 		if m.haproxy == nil {
 			prompt = "Code from a balancer: "
 		}
 		s.code, err = s.Terminal.Secret(ctx, prompt, "--code-file")
 		return err
 	}
-	s.printText("Paste the code that another balancer has printed. On the first one, paste an API\ntoken of %s, %s.", m.cloud.Title, m.cloud.Rights)
+	s.printText("To join a cluster, paste the code from one of its balancers. To create one,\npaste a %s API token %s.", m.cloud.Title, m.cloud.Rights)
 	var answer string
 	for err == nil && answer == "" {
 		answer, err = s.Terminal.Secret(ctx, "Code or API token: ", "--code-file")
@@ -50,7 +50,7 @@ func looksLikeCode(answer string) bool {
 // redeemCode exchanges the code for the cluster's configuration and secrets. If the member refuses the code, it prompts for
 // another code.
 func (s *Setup) redeemCode(ctx context.Context, m *machineFacts) (answer peernet.InviteAnswer, err error) {
-	prompt := "Code (for a new one, run there: sudo buoy invite): "
+	prompt := "Code (from 'sudo buoy invite' on a balancer): "
 	for {
 		if s.code == "" && s.CodeFile == "" {
 			s.code, err = s.Terminal.Secret(ctx, prompt, "--code-file")

@@ -130,7 +130,7 @@ func (s *Setup) findHAProxy(m *machineFacts) (err error) {
 	case m.isMember(): // The doctor says what is wrong, and setup may repair it.
 		return nil
 	case errors.Is(err, errStopped):
-		s.printText("HAProxy is installed, but does not run. Check its configuration and start\nit, then try again:\n\n" +
+		s.printText("HAProxy is installed, but not running. Check its configuration and start\nit, then try again:\n\n" +
 			"    sudo haproxy -c -f /etc/haproxy/haproxy.cfg\n    sudo systemctl start haproxy\n")
 		return errNothingChanged
 	case !errors.Is(err, haproxycfg.ErrNone):
@@ -138,12 +138,12 @@ func (s *Setup) findHAProxy(m *machineFacts) (err error) {
 	case m.config != nil && s.Join == "":
 		return errNoHAProxy
 	}
-	s.printText("There is no HAProxy here: this machine can only be a witness, which votes.")
+	s.printText("HAProxy is not installed, so this machine can only be a witness: it counts for the quorum, but serves no clients.")
 	return nil
 }
 
 // errNoHAProxy means that a machine without HAProxy was to create a cluster.
-var errNoHAProxy = remedy.Add(errors.New("there is no HAProxy here, and a cluster begins on a balancer; nothing was changed"),
+var errNoHAProxy = remedy.Add(errors.New("HAProxy is not installed, and the first member must be a balancer; nothing was changed"),
 	`install it with "apt install haproxy", and add your site; for nginx, Traefik and Envoy: /usr/share/doc/buoy/docs/other-balancers.md`)
 
 func usesHAProxy(c *config.Config) bool {
@@ -191,7 +191,7 @@ func (s *Setup) findPrivateAddr(ctx context.Context, m *machineFacts) (netip.Add
 	if len(private) == 0 {
 		return netip.Addr{}, remedy.Add(errors.New("this machine has no private address, and members need one"), "set one with --listen")
 	}
-	i, err := s.promptForChoice(ctx, "At which address do the other machines reach this one?", private, "--listen")
+	i, err := s.promptForChoice(ctx, "Which address should the other members use to reach this machine?", private, "--listen")
 	if err != nil {
 		return netip.Addr{}, err
 	}

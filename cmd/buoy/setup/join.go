@@ -50,7 +50,7 @@ func (s *Setup) planJoin(ctx context.Context, m *machineFacts) (*plan, error) {
 		return nil, remedy.Add(fmt.Errorf("cluster %s has no leader, so no machine can join; nothing was changed", answer.Cluster),
 			"%s on %s says what to do first", remedy.Status, answer.From)
 	}
-	s.printText("It joins %s in cluster %s.", answer.From, answer.Cluster)
+	s.printText("Joining cluster %s through %s.", answer.Cluster, answer.From)
 	p := &plan{action: actionJoin, discardOld: m.config != nil, replace: s.Replace}
 	if err := s.chooseUniqueName(ctx, m, p, answer.Members); err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (s *Setup) chooseUniqueName(ctx context.Context, m *machineFacts, p *plan, 
 		return s.offerNameOfLostMember(ctx, m, p, members)
 	}
 	if !members[i].Answers {
-		replaces, err := s.Terminal.Confirm(ctx, fmt.Sprintf("%s is a member that does not answer. Is this machine its replacement?", m.name), false, "--replace")
+		replaces, err := s.Terminal.Confirm(ctx, fmt.Sprintf("Member %s does not answer. Is this machine its replacement?", m.name), false, "--replace")
 		if err != nil || replaces {
 			p.replace = replaces
 			return err
@@ -146,13 +146,13 @@ func (s *Setup) offerNameOfLostMember(ctx context.Context, m *machineFacts, p *p
 		if lost.Answers {
 			continue
 		}
-		question := fmt.Sprintf("%s is a member that does not answer. Is this machine its replacement?", lost.Name)
+		question := fmt.Sprintf("Member %s does not answer. Is this machine its replacement?", lost.Name)
 		replaces, err := s.Terminal.Confirm(ctx, question, false, "--replace")
 		if err != nil {
 			return err
 		}
 		if replaces {
-			s.printText("In the cluster, this machine has the name %s.", lost.Name)
+			s.printText("This machine joins under the name %s.", lost.Name)
 			m.name, p.replace = lost.Name, true
 			break
 		}

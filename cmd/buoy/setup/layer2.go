@@ -53,9 +53,9 @@ func (s *Setup) chooseFreeAddresses(ctx context.Context, m *machineFacts, iface 
 		return s.IPs, nil
 	}
 	if !m.inCloud {
-		s.printText("No cloud answers at 169.254.169.254.")
+		s.printText("No cloud detected: there is no metadata service at 169.254.169.254.")
 	}
-	s.printText("Paste the code that another balancer has printed. On the first one, type a free\naddress for the balancers to share, in %s on %s.", network.Masked(), iface)
+	s.printText("To join a cluster, paste the code from one of its balancers. To create one,\ntype an unused address in %s on %s as the floating IP.", network.Masked(), iface)
 	for {
 		answer, err := s.Terminal.Line(ctx, "Code or free address: ", "--ip")
 		if err != nil {
@@ -96,7 +96,7 @@ func (s *Setup) confirmLayer2(ctx context.Context, m *machineFacts) (err error) 
 		return remedy.Add(errors.New("a shared address may not work in this cloud; nothing was changed"),
 			"follow %s, or add --layer2 if this network lets machines share an address", commandManual)
 	}
-	s.Layer2, err = s.Terminal.Confirm(ctx, "Share an address of this network all the same?", false, "--layer2")
+	s.Layer2, err = s.Terminal.Confirm(ctx, "Share an address of this network anyway?", false, "--layer2")
 	if err == nil && !s.Layer2 {
 		return errNothingChanged
 	}
@@ -114,7 +114,7 @@ func (s *Setup) checkFree(ctx context.Context, iface string, network netip.Prefi
 	case ip == network.Masked().Addr() || !network.Contains(ip.Next()):
 		return fmt.Errorf("%s stands for the whole network, and no machine can have it", ip)
 	}
-	stopNotice := s.printIfSlow("asking the network who has %s", ip)
+	stopNotice := s.printIfSlow("checking that %s is not in use", ip)
 	mac, holder, err := s.Machine.findHolder(ctx, iface, ip)
 	stopNotice()
 	if err != nil || mac == "" || s.TakeOver {

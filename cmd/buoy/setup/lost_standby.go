@@ -17,14 +17,14 @@ func (s *Setup) GiveUpLostStandby(ctx context.Context) error {
 	if err != nil || !isLost {
 		return nil //nolint:nilerr // The caller's own request reports a daemon that does not answer.
 	}
-	s.printText("%s has the pair's only vote, and does not answer. No machine can join until it is back, or until %s goes on without it.",
+	s.printText("%s has the pair's only vote, and does not answer. No machine can join until it is back, or until %s continues without it.",
 		standby.ID, status.Self)
 	if _, err := s.Machine.findDaemonUID(false); err != nil || !s.Terminal.IsTerminal() {
 		s.printText("If it is gone for good, run %s on a terminal, or see %s.\n", remedy.Command("sudo buoy invite"), remedy.Command("buoy recover --help"))
 		return nil //nolint:nilerr // The code is still of use if the standby returns.
 	}
-	s.printText("Go on only if %s is destroyed, or will never start buoy again. If it is only isolated, both machines would move the address. "+
-		"HAProxy goes on serving. The daemon is stopped for a moment, so its hooks run.\n", standby.ID)
+	s.printText("Continue only if %s is destroyed, or will never start buoy again. If it is only isolated, both machines would move the address. "+
+		"HAProxy keeps serving. The daemon is stopped for a moment, so its hooks run.\n", standby.ID)
 	isGone, err := s.Terminal.Confirm(ctx, fmt.Sprintf("Is %s gone for good?", standby.ID), false, "")
 	if err != nil || !isGone {
 		return err
@@ -47,5 +47,5 @@ func (s *Setup) recoverAlone(ctx context.Context) error {
 	if err := errors.Join(err, s.runOnUnit(context.WithoutCancel(ctx), "start", "buoy.service")); err != nil {
 		return err
 	}
-	return s.awaitStatus(ctx, catchUpTimeout, "waiting until this node leads", isCaughtUp)
+	return s.awaitStatus(ctx, catchUpTimeout, "waiting for this node to become leader", isCaughtUp)
 }

@@ -34,7 +34,7 @@ func (s *Setup) updateMember(ctx context.Context, m *machineFacts) error {
 		return err
 	}
 	if _, hasLostVoter := m.status.FindLostVoter(); !hasLostVoter {
-		_ = s.awaitStatus(ctx, electionTimeout, "waiting until this node has caught up", isCaughtUp) // The doctor reports a failure.
+		_ = s.awaitStatus(ctx, electionTimeout, "waiting for this node to sync with the cluster", isCaughtUp) // The doctor reports a failure.
 	}
 	found, failures, err := s.repairAll(ctx, m)
 	if err != nil {
@@ -129,7 +129,7 @@ func needsHolders(m *machineFacts, status view.Status) bool {
 
 // awaitSettled waits until this node has caught up, and the cloud has confirmed the holders.
 func (s *Setup) awaitSettled(ctx context.Context, m *machineFacts) error {
-	err := s.awaitStatus(ctx, catchUpTimeout, "waiting until this node has caught up", isCaughtUp)
+	err := s.awaitStatus(ctx, catchUpTimeout, "waiting for this node to sync with the cluster", isCaughtUp)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -144,7 +144,7 @@ func (s *Setup) awaitSettled(ctx context.Context, m *machineFacts) error {
 
 // collectFindings returns the doctor's problems and warnings, and a warning if haproxy.cfg lacks lines.
 func (s *Setup) collectFindings(ctx context.Context, m *machineFacts) ([]doctor.Finding, error) {
-	defer s.printIfSlow("examining this machine, as buoy doctor does")()
+	defer s.printIfSlow("running the checks of buoy doctor")()
 	found, err := s.Machine.runDoctor(ctx, s.Config, s.Socket)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -189,7 +189,7 @@ func (s *Setup) printResult(m *machineFacts, status view.Status, found []doctor.
 		s.printText("%s, and nothing is missing. %s", member, invite)
 		return
 	}
-	s.printText("\n%s. This remains:", member)
+	s.printText("\n%s. Remaining issues:", member)
 	s.printFindings(found)
 	isSmall := slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Code == view.TooFewMembers }) ||
 		slices.ContainsFunc(status.Problems, func(f view.Finding) bool { return f.Code == view.TooFewMembers })

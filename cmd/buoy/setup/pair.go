@@ -71,10 +71,11 @@ func findObstacleToJoinPair(name string, members []peernet.InviteMember) string 
 // printPairLimits prints what a pair gives up.
 func (s *Setup) printPairLimits() {
 	s.printText(`
-What a pair gives up (all of it: /usr/share/doc/buoy/docs/pair.md):
-  - While the standby is down, nothing can move the address, or move it back.
+The limits of a pair (details: /usr/share/doc/buoy/docs/pair.md):
+  - While the standby is down, there is no failover and no failback.
   - If both fail and the wrong one returns, the site may need "buoy recover".
-  - A lost holder costs 2 s, not 0.2 s, and a cut can cause one needless move.`)
+  - Detecting a failed machine takes 2 s instead of 0.2 s.
+  - A network partition can cause one unnecessary failover.`)
 }
 
 // planPairKey returns the text of the existing buoy.yaml with `pair: true`, and prints the change. It returns "" if the file has
@@ -88,7 +89,7 @@ func (s *Setup) planPairKey(m *machineFacts) (string, error) {
 		return "", err
 	}
 	if m.config.Pair {
-		s.printText("%s has pair: true.", s.Config)
+		s.printText("%s already has pair: true.", s.Config)
 		return "", nil
 	}
 	s.printPairLimits()
@@ -97,7 +98,7 @@ func (s *Setup) planPairKey(m *machineFacts) (string, error) {
 		s.printText("\nbuoy does not change %s: %v.\nSet this value:\n\n    pair: true\n\nThen run:\n\n    sudo buoy reload", s.Config, manualReason)
 		return "", errNothingChanged
 	}
-	s.printText("\n%s needs:\n\n%s", s.Config, diffLines(m.config.Source, edited))
+	s.printChanges(s.Config, diffLines(m.config.Source, edited))
 	return edited, nil
 }
 
@@ -111,7 +112,7 @@ func (s *Setup) pairMember(ctx context.Context, m *machineFacts) error {
 	case err != nil || s.Print:
 		return err
 	case edited != "":
-		if err := s.confirmOrStop(ctx, "Change this and reload buoy?", true); err != nil {
+		if err := s.confirmOrStop(ctx, "Apply them and reload buoy?", true); err != nil {
 			return err
 		}
 		if err := s.replaceConfig(ctx, m, edited); err != nil {

@@ -14,7 +14,7 @@ import (
 
 const (
 	pairKey     = "\npair: true\n"
-	pairLimits  = "What a pair gives up"
+	pairLimits  = "The limits of a pair"
 	isAPair     = "The pair survives the loss of either"
 	cloudConfig = `# Ours.
 cluster: web  # the shop
@@ -39,7 +39,7 @@ func TestPairOnTheFirstMachine(t *testing.T) {
 	f.cloud.AddAddress(elasticIP, thisInstance)
 	f.succeeds(Options{Pair: true, Print: true, Yes: true}, "", pairLimits, "    pair: true\n")
 	f.wantActions()
-	f.succeeds(Options{Pair: true, Yes: true}, "", pairLimits, "Now the next balancer")
+	f.succeeds(Options{Pair: true, Yes: true}, "", pairLimits, "add a second balancer")
 	wantTexts(t, f.read("buoy.yaml"), pairKey)
 }
 
@@ -62,7 +62,7 @@ func TestPairOnAJoin(t *testing.T) {
 			if want {
 				wantTexts(t, shown, pairLimits, "lb1 is a member of cluster web (a pair)", isAPair, "sudo buoy setup --bridge")
 			} else {
-				wantTexts(t, shown, "Add a third", "on both:\n\n    sudo buoy setup --pair\n", "sudo buoy invite")
+				wantTexts(t, shown, "You have two options", "on both:\n\n    sudo buoy setup --pair\n", "sudo buoy invite")
 			}
 		})
 	}

@@ -41,7 +41,7 @@ func (s *Setup) resumeJoin(m *machineFacts) (interrupted bool, err error) {
 		return false, remedy.Add(fmt.Errorf("%s does not say which cluster this machine was joining", path),
 			`delete it, and run "sudo buoy setup --join ADDR" with the address of a member`)
 	}
-	s.printText("This machine has begun to join a cluster, and goes on with that.")
+	s.printText("Resuming the interrupted join.")
 	s.Replace = s.Replace || pending.Replace
 	if m.config != nil {
 		// Without a configuration, a code is still needed, and the code names the member.

@@ -65,7 +65,7 @@ func TestCodeOrToken(t *testing.T) {
 func TestCodeOrAddress(t *testing.T) {
 	const code = "DKP4-YBP7-APT3-G4BJ-9V43-GN7D-72P0@10.114.0.2:7400"
 	for typed, want := range map[string]string{
-		"":                "on eth0.\nCode or free address: ",
+		"":                "on eth0 as the floating IP.\nCode or free address: ",
 		"\n":              "docs/command.md\nCode or free address: ",
 		"10.114.0.300\n":  "\"10.114.0.300\" is neither a code nor an IP address.\nCode or free address: ",
 		"192.0.2.1\n":     "192.0.2.1 is not in 10.114.0.0/24.\nCode or free address: ",

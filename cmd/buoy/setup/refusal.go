@@ -52,5 +52,5 @@ func explainJoin(err error) error {
 		return remedy.Add(errors.New(refusal.Fact), `if this machine replaces it, run "sudo buoy setup --replace"; `+
 			`if not, set another node.id in buoy.yaml, and run "sudo systemctl restart buoy && sudo buoy setup"`)
 	}
-	return fmt.Errorf("%w\nThe files are in place: the same command goes on here, and needs no new code", err)
+	return fmt.Errorf("%w\nTo resume, run the same command again; it needs no new code", err)
 }

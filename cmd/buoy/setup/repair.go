@@ -89,7 +89,7 @@ func (s *Setup) repairAll(ctx context.Context, m *machineFacts) (found []doctor.
 	return found, failures, err
 }
 
-var errUnrepaired = errors.New("not everything is repaired")
+var errUnrepaired = errors.New("some problems are not repaired")
 
 // examineAfterRepairs returns the findings after the daemon has noticed the repairs that were made. A finding may leave the
 // status for a moment, for example while the member that reports it does not answer. So if a repair seems not to have helped,
@@ -111,7 +111,7 @@ func (s *Setup) examineAfterRepairs(ctx context.Context, m *machineFacts, made [
 // the status, so it would otherwise report faults that are repaired.
 func (s *Setup) awaitRepairsNoticed(ctx context.Context, made []repair) {
 	// After a timeout, the next examination shows what remains.
-	_ = s.awaitStatus(ctx, noticeTimeout, "waiting until the daemon has noticed the change", func(v view.Status) bool {
+	_ = s.awaitStatus(ctx, noticeTimeout, "waiting for the daemon to notice the change", func(v view.Status) bool {
 		return !slices.ContainsFunc(v.Problems, func(f view.Finding) bool {
 			return f.Member == v.Self && slices.Contains(made, newRepair(f.Repair, f.Address))
 		})
@@ -151,7 +151,7 @@ func (s *Setup) offerRepair(ctx context.Context, m *machineFacts, r repair, foun
 // offerCommands prints systemctl commands, prompts, and runs them. The last argument of each command is a unit. result is
 // printed after they have succeeded.
 func (s *Setup) offerCommands(ctx context.Context, result string, commands ...[]string) error {
-	s.printText("\nThe repair:\n")
+	s.printText("\nTo fix this:\n")
 	for _, args := range commands {
 		s.printText("    systemctl %s", strings.Join(args, " "))
 	}
@@ -171,7 +171,7 @@ func (s *Setup) offerCommands(ctx context.Context, result string, commands ...[]
 // offerHAProxyStart offers to start or to restart HAProxy. If HAProxy does not start, the error has its reason.
 func (s *Setup) offerHAProxyStart(ctx context.Context, verb string) error {
 	since := time.Now()
-	err := s.offerCommands(ctx, "HAProxy runs", []string{verb, "haproxy.service"})
+	err := s.offerCommands(ctx, "HAProxy is running", []string{verb, "haproxy.service"})
 	if _, failed := errors.AsType[*unitError](err); !failed {
 		return err
 	}

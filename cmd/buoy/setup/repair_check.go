@@ -35,20 +35,19 @@ func (s *Setup) offerCheckRepair(ctx context.Context, m *machineFacts, kind view
 	if err != nil {
 		return err
 	}
-	switch lacksLines := len(p.haproxy.Added) > 0; {
-	case edited == m.config.Source && !lacksLines:
+	switch changesHAProxy := len(p.haproxy.Added) > 0; {
+	case edited == m.config.Source && !changesHAProxy:
 		return s.offerReload(ctx, m, true)
 	case edited == m.config.Source:
 		return s.offerLines(ctx, m, p)
-	case lacksLines && p.haproxy.ManualReason != "":
+	case changesHAProxy && p.haproxy.ManualReason != "":
 		return s.leaveLinesToOperator(p)
-	case lacksLines:
-		s.printText("\n%s lacks:\n\n%s", s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
 	}
-	s.printText("\n%s needs:\n\n%s", s.Config, diffLines(m.config.Source, edited))
-	question := "Change this and reload buoy?"
+	s.printChanges(s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
+	s.printChanges(s.Config, diffLines(m.config.Source, edited))
+	question := "Apply them and reload buoy?"
 	if len(p.haproxy.Added) > 0 {
-		question = "Change both files, and reload HAProxy and buoy?"
+		question = "Apply them, and reload HAProxy and buoy?"
 	}
 	if err := s.confirmOrStop(ctx, question, true); err != nil || s.Print {
 		return err
@@ -116,9 +115,7 @@ func (s *Setup) editConfig(c *config.Config, u config.Update, p *plan) (string, 
 	if manualReason == nil {
 		return edited, nil
 	}
-	if len(p.haproxy.Added) > 0 {
-		s.printText("\n%s lacks:\n\n%s", s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
-	}
+	s.printChanges(s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
 	s.printText("\nbuoy does not change %s: %v.\nSet these values:\n\n%s\nThen run:\n\n    sudo buoy reload\n    sudo systemctl try-restart buoy-bridge",
 		s.Config, manualReason, indentLines(values))
 	return "", errNothingChanged
@@ -174,7 +171,7 @@ func (s *Setup) replaceConfig(ctx context.Context, m *machineFacts, text string)
 	if _, refused := errors.AsType[*fsm.RefusedError](err); refused {
 		return errors.Join(fmt.Errorf("the daemon refuses %s, and the old file is back: %w", s.Config, err), s.restoreConfig(backup))
 	}
-	s.printText("  %s was changed; the old one is %s", filepath.Base(s.Config), filepath.Base(backup))
+	s.printText("  updated %s (backup: %s)", filepath.Base(s.Config), filepath.Base(backup))
 	if err != nil {
 		return fmt.Errorf("reload the daemon: %w", err)
 	}
@@ -190,7 +187,7 @@ func (s *Setup) restoreConfig(backup string) error {
 	return atomicfile.RemoveIfExists(backup) // If both names belong to one file, a rename does nothing.
 }
 
-// offerLines prints the lines that haproxy.cfg lacks, prompts, and adds them.
+// offerLines prints the changes to haproxy.cfg, prompts, and applies them.
 func (s *Setup) offerLines(ctx context.Context, m *machineFacts, p *plan) error {
 	if err := s.confirmPlan(ctx, p); err != nil || s.Print {
 		return err
@@ -205,7 +202,7 @@ func (s *Setup) offerReload(ctx context.Context, m *machineFacts, withDaemon boo
 	if withDaemon {
 		question = "Test the file, and reload HAProxy and buoy?"
 	}
-	s.printText("\n%s has all lines. The repair is a reload, so that they are used.", s.haproxyFile)
+	s.printText("\n%s is up to date, but a reload is needed.", s.haproxyFile)
 	if err := s.confirmOrStop(ctx, question, true); err != nil || s.Print {
 		return err
 	}

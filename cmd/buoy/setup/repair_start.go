@@ -38,7 +38,7 @@ func (s *Setup) offerFileOwners(ctx context.Context, m *machineFacts) error {
 		return errNothingChanged
 	}
 	list := strings.Join(paths, " ")
-	s.printText("\nThe repair:\n\n    chown %s %s\n    chmod 600 %s\n", daemonUser, list, list)
+	s.printText("\nTo fix this:\n\n    chown %s %s\n    chmod 600 %s\n", daemonUser, list, list)
 	if err := s.confirmOrStop(ctx, "Run this?", true); err != nil || s.Print {
 		return err
 	}

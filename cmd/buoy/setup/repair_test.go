@@ -40,7 +40,7 @@ func TestRepairsInOrder(t *testing.T) {
 	f.addFault(view.RepairAddress, "restart "+first).Address = addr("10.114.0.100")
 	f.addFault(view.RepairAddress, "restart "+second).Address = addr("2001:db8::1")
 
-	if shown := f.succeeds(Options{Print: true}, "", "the fault of start_haproxy", "systemctl restart "+first, "This remains"); strings.Contains(shown, complete) {
+	if shown := f.succeeds(Options{Print: true}, "", "the fault of start_haproxy", "systemctl restart "+first, "Remaining issues"); strings.Contains(shown, complete) {
 		t.Error("--print says that nothing is missing")
 	}
 	f.fails(Options{}, "", "--yes is needed")
@@ -53,8 +53,8 @@ func TestRefusedRepair(t *testing.T) {
 	f := newFakeMember(t)
 	f.addFault(view.RepairStartHAProxy, startHAProxy)
 	f.addFault(view.RepairStartBridge, startsBridge)
-	_, remains, _ := strings.Cut(f.fails(Options{}, "n\ny\n"), "This remains")
-	wantTexts(t, remains, "the fault of start_haproxy", "by hand", "not everything is repaired")
+	_, remains, _ := strings.Cut(f.fails(Options{}, "n\ny\n"), "Remaining issues")
+	wantTexts(t, remains, "the fault of start_haproxy", "by hand", "some problems are not repaired")
 	f.wantActions(startsBridge)
 }
 
@@ -73,7 +73,7 @@ func TestRepairThatDoesNotHelp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f.t = t
 		start := time.Now()
-		f.fails(Options{Yes: true}, "", "waiting until the daemon has noticed", "not everything is repaired")
+		f.fails(Options{Yes: true}, "", "waiting for the daemon to notice", "some problems are not repaired")
 		if waited := time.Since(start); waited != noticeTimeout {
 			t.Errorf("it has waited for %v", waited)
 		}
@@ -107,7 +107,7 @@ func TestHolderIsRepairedWithoutLeader(t *testing.T) {
 	f.addFault(view.RepairStartHAProxy, startHAProxy)
 	synctest.Test(t, func(t *testing.T) {
 		f.t = t
-		f.succeeds(Options{Yes: true}, "", "HAProxy runs")
+		f.succeeds(Options{Yes: true}, "", "HAProxy is running")
 		f.wantActions(startHAProxy)
 	})
 }
@@ -148,7 +148,7 @@ func TestRepairPorts(t *testing.T) {
 	if f.wantActions(); f.read("buoy.yaml") != old {
 		t.Fatal("buoy.yaml was changed without permission")
 	}
-	f.succeeds(Options{}, "y\n", "the old one is buoy.yaml.before-setup.2", complete)
+	f.succeeds(Options{}, "y\n", "backup: buoy.yaml.before-setup.2", complete)
 	f.wantActions("reload HAProxy", "reload buoy", renewsBridge)
 	info, err := os.Stat(f.path("buoy.yaml"))
 	if err != nil || info.Mode() != 0o640 || f.read("buoy.yaml") != fitting || f.read("buoy.yaml.before-setup.2") != old {
@@ -231,6 +231,6 @@ func TestRepairBridgeLines(t *testing.T) {
 	f.fails(Options{Yes: true}, "", "HAProxy does not accept", "nonsense")
 	f.wantActions()
 	f.write("haproxy.cfg", whole)
-	f.succeeds(Options{Yes: true}, "", "has all lines", complete)
+	f.succeeds(Options{Yes: true}, "", "a reload is needed", complete)
 	f.wantActions("reload HAProxy")
 }

@@ -21,7 +21,7 @@ const moveTimeout = 2 * time.Minute
 func (s *Setup) awaitAddresses(ctx context.Context, m *machineFacts) error {
 	what := "waiting for the cloud to move the address"
 	if m.cloud.APIURL == "" {
-		what = "waiting until a member has the address"
+		what = "waiting for a balancer to take the address"
 	}
 	for {
 		refusal := ""

@@ -73,7 +73,7 @@ func (s *Setup) printMoveEffects(ctx context.Context, c *config.Config, isPair b
 	if isPair {
 		need = "A pair needs the endpoint, or cannot replace a lost holder in that time"
 	}
-	s.printText("Without %s, the former holder does not reach the API for some minutes. %s: /usr/share/doc/buoy/docs/aws.md",
+	s.printText("Without %s, the former holder does not reach the API for a few minutes. %s: /usr/share/doc/buoy/docs/aws.md",
 		cloud.Advice.PrivateAPI, need)
 }
 
@@ -90,7 +90,7 @@ func (s *Setup) explainRoleError(ctx context.Context, cloud clouds.Cloud, provid
 		s.printText("\nEach balancer needs a role with this policy:\n\n%s", indentLines(adviser.Policy(ctx, ips)))
 		return remedy.Add(refusal, "give this %s the policy above: %s; then try again", cloud.Noun, cloud.Advice.AttachPolicy)
 	case errors.Is(err, assigner.ErrNoPublicAddress):
-		return remedy.Add(refusal, "a balancer must reach the API of %s also while it does not have the address: %s; then try again",
+		return remedy.Add(refusal, "a balancer must reach the API of %s even while it does not have the address: %s; then try again",
 			cloud.Title, cloud.Advice.ReachAPI)
 	case errors.Is(err, assigner.ErrNoConnection):
 		return remedy.Add(refusal, "a balancer must reach the API of %s, directly or through %s: check the security groups and the routes; then try again",

@@ -63,7 +63,7 @@ func TestFirstMachineWithARole(t *testing.T) {
 	f.fails(Options{Yes: true, TokenFile: "token"}, "", "needs no token")
 	f.fails(Options{Yes: true, IPs: []netip.Addr{addr("203.0.113.8")}}, "", "203.0.113.8 is not available")
 
-	shown := f.succeeds(Options{}, "\n\ny\n", "This is instance i-0000000a (lb1) in eu-central-1", "Enter: this is the first",
+	shown := f.succeeds(Options{}, "\n\ny\n", "This is instance i-0000000a (lb1) in eu-central-1", "Enter to create a cluster",
 		"1: 203.0.113.10, here\n  2: 203.0.113.9, free\n[1]", "may move 203.0.113.10", "written to "+f.dir+": buoy.yaml, secret\n")
 	wantTexts(t, f.read("buoy.yaml"), "203.0.113.10", "aws: {}")
 	if strings.Contains(shown, "token") || len(f.cloud.DryRuns()) != 1 {

@@ -68,7 +68,7 @@ func TestJoinWithACode(t *testing.T) {
 	f.inCloud = true
 	f.startHAProxy(siteConfig)
 	code, member := inviteTo(f)
-	f.succeeds(Options{}, code+"\ny\n", "lb1 is a voting member", "no machine has the address while the members have no majority")
+	f.succeeds(Options{}, code+"\ny\n", "lb1 is a voting member", "the address is down while the cluster has no quorum")
 	f.wantActions("reload HAProxy", "daemon-reload", "enable --now buoy.service", "join "+member+", replace false")
 	if fileExists(f.path(pendingFile)) {
 		t.Error("the join is still stored")
@@ -101,7 +101,7 @@ func TestInterruptedJoin(t *testing.T) {
 			clear(f.errors)
 			f.actions = nil
 			f.write("code", "used")
-			f.succeeds(test.again, again, "goes on with that", "lb1 is a voting member")
+			f.succeeds(test.again, again, "Resuming", "lb1 is a voting member")
 			f.wantActions("daemon-reload", "enable --now buoy.service", "join "+member+", replace true")
 			if fileExists(f.path(pendingFile)) {
 				t.Error("the join is still stored")
