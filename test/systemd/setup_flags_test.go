@@ -55,8 +55,9 @@ func TestHistoryOfSetupFlags(t *testing.T) {
 	lb3.refusesSetup("--socket /run/other.sock", "no daemon answers at /run/other.sock")
 	lb3.fits("\nSetting up buoy \n" + lb3.types("sudo buoy setup --ip 203.0.113.99 --name lb9 --witness --no-token --layer2"))
 
-	lb3.run("buoy leave; sed -i 's/id: lb3/id: lb9/' /etc/buoy/buoy.yaml; systemctl restart buoy")
-	lb1.types("sudo buoy setup", yes) // It removes the bridge's lines for lb3.
+	lb3.run("buoy leave; systemctl stop buoy; rm -r /var/lib/buoy; sed -i 's/id: lb3/id: lb9/' /etc/buoy/buoy.yaml")
+	lb1.until("setup offers to remove the bridge's lines for lb3", "buoy setup --print", "Changes to haproxy.cfg:")
+	lb1.types("sudo buoy setup", yes)
 	lb3.write("/root/code", lb1.run("buoy invite --code-file code >/dev/null; cat code"))
 	lb3.setupSays("--yes --code-file code --take-over", "--take-over was not applied", "lb9 is a voting member")
 

@@ -32,7 +32,8 @@ func (s *Setup) printUnappliedFlags(ctx context.Context, m *machineFacts, next a
 		text        string
 	}{
 		{"--name", name != "" && name != c.Node.ID,
-			fmt.Sprintf(`this machine is %s. To rename it, run "sudo buoy leave", set node.id in %s, restart buoy, and join again`, c.Node.ID, s.Config)},
+			fmt.Sprintf(`this machine is %s. To rename it, run "sudo buoy leave", stop buoy, delete %s, set node.id in %s, and join again`,
+				c.Node.ID, c.Node.DataDir, s.Config)},
 		{"--listen", s.Listen.IsValid() && !isListening,
 			fmt.Sprintf("buoy listens at %s. Set node.listen in %s, and %s", c.Node.Listen, s.Config, restart)},
 		{"--ip", len(s.IPs) > 0 && !hasSameIPs,
