@@ -51,7 +51,7 @@ func (s *Setup) applyPlan(ctx context.Context, m *machineFacts, p *plan) error {
 	if err := s.awaitStatus(ctx, startTimeout, "waiting for the daemon to answer", anyStatus); err != nil {
 		return err
 	}
-	if m.status != nil && len(p.files) > 0 {
+	if m.status != nil && !p.discardOld && len(p.files) > 0 {
 		// A daemon that was running already may still report its former token. Any other failure shows in the next step.
 		_ = s.awaitTokenInUse(ctx)
 	}
