@@ -2,7 +2,6 @@ package setup
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,7 +13,7 @@ import (
 )
 
 // printUnappliedFlags prints a notice for each flag that asks for something else than this machine has or will get. It compares
-// the flags with the resulting configuration, so one table covers each state of a machine. next is what setup is about to do.
+// the flags with the resulting configuration, so one list covers each state of a machine. next is what setup is about to do.
 //
 // --yes and --print always apply, and --pair and --bridge either apply or fail. The notice for --no-token comes at the end of Run.
 func (s *Setup) printUnappliedFlags(ctx context.Context, m *machineFacts, next action) {
@@ -25,44 +24,36 @@ func (s *Setup) printUnappliedFlags(ctx context.Context, m *machineFacts, next a
 	hasSameIPs := slices.Equal(sortAddrs(s.IPs), sortAddrs(m.listFloatingIPs()))
 	joins := next == actionJoin || m.hasMemberAt(s.Join) || m.hasMemberAt(peernet.AddressIn(s.code))
 	isHolder := m.isMember() && slices.ContainsFunc(m.status.Addresses, func(a view.Address) bool { return a.Holder == m.name })
-	member := fmt.Sprintf("%s is already in cluster %s", m.name, c.Cluster)
-	for _, notice := range []struct {
-		flag        string
-		isUnapplied bool
-		text        string
-	}{
-		{"--name", name != "" && name != c.Node.ID,
-			fmt.Sprintf(`this machine is %s. To rename it, run "sudo buoy leave", stop buoy, delete %s, set node.id in %s, and join again`,
-				c.Node.ID, c.Node.DataDir, s.Config)},
-		{"--listen", s.Listen.IsValid() && !isListening,
-			fmt.Sprintf("buoy listens at %s. Set node.listen in %s, and %s", c.Node.Listen, s.Config, restart)},
-		{"--ip", len(s.IPs) > 0 && !hasSameIPs,
-			fmt.Sprintf("the configuration has other addresses. Edit floating_ips in %s on each balancer, and restart buoy on one at a time", s.Config)},
-		{"--witness", s.Witness && c.Node.Role != config.RoleWitness,
-			fmt.Sprintf("this machine is a balancer. Set node.role: witness in %s, and %s", s.Config, restart)},
-		{"--layer2", s.Layer2 && c.Provider.Layer2 == nil,
-			fmt.Sprintf("the configuration does not use layer2. Change provider in %s on each balancer, and %s", s.Config, restart)},
-		{"--token-file", s.TokenFile != "" && s.explainUnusedToken(m) != "", s.explainUnusedToken(m)},
-		{"--join", s.Join != "" && next == actionStay && !m.hasMemberAt(s.Join), member + ", which has no member at that address. " + leave},
-		{"--code-file", s.CodeFile != "" && !joins && next == actionStay, member + ". " + leave},
-		{"--code-file", s.CodeFile != "" && s.Join == "" && next != actionStay,
-			"the file is unreadable, or names no member. To join a cluster, add --join with the address of a member"},
-		{"--replace", s.Replace && !joins,
-			`this machine is not joining a cluster. Use it with --join or --code-file on the new machine, or run "sudo buoy remove NAME"`},
-		{"--take-over", s.TakeOver && !isHolder && (next == actionJoin || next == actionStay),
-			`it only applies to a new cluster. To move the address within this cluster, run "sudo buoy transfer NAME"`},
-		{"--config", s.Config != config.DefaultPath && !s.Machine.unitMentions(ctx, s.Config),
-			fmt.Sprintf(`setup uses that file, but buoy.service does not. Copy it to %s, or set BUOY_CONFIG with "sudo systemctl edit buoy"`, config.DefaultPath)},
-	} {
-		if notice.isUnapplied {
-			s.printUnapplied(notice.flag, notice.text)
+	noticeIf := func(isUnapplied bool, flag, format string, args ...any) {
+		if isUnapplied {
+			s.printUnapplied(flag, format, args...)
 		}
 	}
+	noticeIf(name != "" && name != c.Node.ID, "--name",
+		`this machine is %s. To rename it, run "sudo buoy leave", stop buoy, delete %s, set node.id in %s, and join again`, c.Node.ID, c.Node.DataDir, s.Config)
+	noticeIf(s.Listen.IsValid() && !isListening, "--listen", "buoy listens at %s. Set node.listen in %s, and %s", c.Node.Listen, s.Config, restart)
+	noticeIf(len(s.IPs) > 0 && !hasSameIPs, "--ip",
+		"the configuration has other addresses. Edit floating_ips in %s on each balancer, and restart buoy on one at a time", s.Config)
+	noticeIf(s.Witness && c.Node.Role != config.RoleWitness, "--witness", "this machine is a balancer. Set node.role to witness in %s, and %s", s.Config, restart)
+	noticeIf(s.Layer2 && c.Provider.Layer2 == nil, "--layer2",
+		"the configuration does not use layer2. Change provider in %s on each balancer, and %s", s.Config, restart)
+	noticeIf(s.TokenFile != "" && s.explainUnusedToken(m) != "", "--token-file", "%s", s.explainUnusedToken(m))
+	noticeIf(s.Join != "" && next == actionStay && !m.hasMemberAt(s.Join), "--join",
+		"%s is already in cluster %s, which has no member at that address. %s", m.name, c.Cluster, leave)
+	noticeIf(s.CodeFile != "" && next == actionStay && !joins, "--code-file", "%s is already in cluster %s. %s", m.name, c.Cluster, leave)
+	noticeIf(s.CodeFile != "" && next != actionStay && !joins, "--code-file",
+		"the file is unreadable, or names no member. To join a cluster, add --join with the address of a member")
+	noticeIf(s.Replace && !joins, "--replace",
+		`this machine is not joining a cluster. Use it with --join or --code-file on the new machine, or run "sudo buoy remove NAME"`)
+	noticeIf(s.TakeOver && !isHolder && (next == actionJoin || next == actionStay), "--take-over",
+		`it only applies to a new cluster. To move the address within this cluster, run "sudo buoy transfer NAME"`)
+	noticeIf(s.Config != config.DefaultPath && !s.Machine.unitMentions(ctx, s.Config), "--config",
+		`setup uses that file, but buoy.service does not. Copy it to %s, or set BUOY_CONFIG with "sudo systemctl edit buoy"`, config.DefaultPath)
 }
 
-// printUnapplied says that a flag was not applied. text says why, and what to do instead.
-func (s *Setup) printUnapplied(flag, text string) {
-	output.Progress(s.Terminal.Out, "%s was not applied: %s.", flag, text)
+// printUnapplied says that a flag was not applied. The formatted text says why, and what to do instead.
+func (s *Setup) printUnapplied(flag, format string, args ...any) {
+	output.Progress(s.Terminal.Out, flag+" was not applied: "+format+".", args...)
 }
 
 // printUnusedNoToken prints the notice for --no-token, if this run has printed no code to which the flag could apply.

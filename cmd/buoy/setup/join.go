@@ -105,7 +105,7 @@ func (s *Setup) chooseUniqueName(ctx context.Context, m *machineFacts, p *plan, 
 	i := find(m.name)
 	if s.Replace {
 		if i < 0 {
-			s.printUnapplied("--replace", fmt.Sprintf(`no member is named %s, so this machine is added. Remove the old member with "sudo buoy remove NAME"`, m.name))
+			s.printUnapplied("--replace", `no member is named %s, so this machine is added. Remove the old member with "sudo buoy remove NAME"`, m.name)
 		}
 		return nil
 	}
