@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/test/testutil"
@@ -48,6 +49,9 @@ func TestE2EStatusPage(t *testing.T) {
 	plain := b.open("http://"+s.w.Node("lb2").HTTPAddress+"/", false)
 	plain.until(headline("lb1"))
 
+	if screenshots {
+		time.Sleep(85 * time.Second) // The pictures should have a timeline that is filled.
+	}
 	s.w.Node("lb1").HAProxy.Kill()
 	live.until(headline("lb2"))
 	live.until("document.querySelector('[role=status]').textContent.startsWith('warning: Clients are served by lb2')")
@@ -56,8 +60,11 @@ func TestE2EStatusPage(t *testing.T) {
 	live.until("document.querySelector('.fact').textContent === 'HAProxy is not running on lb1.'")
 	live.until("document.querySelector('code').textContent === 'sudo systemctl start haproxy'")
 	if screenshots {
-		takeScreenshot(s, live, "status-page.png", "light")
-		takeScreenshot(s, live, "status-page-dark.png", "dark")
+		time.Sleep(25 * time.Second)
+		live.call("Page.reload", nil, nil)
+		live.until("document.readyState === 'complete' && document.querySelector('.lane .fault')?.getBBox().width > 50")
+		takeScreenshot(s, live, "status-page.png", "light", "footer")
+		takeScreenshot(s, live, "status-page-dark.png", "dark", "footer")
 	}
 	if len(b.complaints) > 0 {
 		t.Fatalf("the browser complains:\n%s", strings.Join(b.complaints, "\n"))
@@ -81,7 +88,7 @@ func TestE2EStatusPage(t *testing.T) {
 		s.must(lb1.StartBridge(t.Context()))
 		lb1.HAProxy.Kill()
 		live.until("document.querySelector('.headline').textContent.includes('The bridge relays')")
-		takeScreenshot(s, live, "status-page-bridge.png", "light")
+		takeScreenshot(s, live, "status-page-bridge.png", "light", "[data-key=members] ~ *, footer")
 	}
 }
 
@@ -95,22 +102,21 @@ func serviceRow(backend, cells string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll('.service [data-key=%q] td')].map((td) => td.textContent).join(' ') === %q`, backend, cells)
 }
 
-// takeScreenshot writes a picture to docs/. It shows the sandbox under the names of the documentation.
-func takeScreenshot(s *story, p *tab, file, scheme string) {
+// takeScreenshot writes a picture to docs/. It shows the sandbox under the names of the documentation, and leaves out
+// the parts that match the selector omitted.
+func takeScreenshot(s *story, p *tab, file, scheme, omitted string) {
 	words := []string{"<b>sandbox</b>", "<b>web</b>", ">dev<", ">0.1.0<"}
 	for i, n := range s.w.Nodes() {
 		host, _, _ := strings.Cut(n.Address, ":")
 		words = append(words, host, fmt.Sprintf("10.114.0.%d", i+2), n.Dir+"/haproxy.sock", "/run/haproxy/admin.sock")
 	}
-	p.resize(900)
-	var picture []byte
-	for refreshed := true; refreshed; refreshed = strings.Contains(p.eval("document.body.innerHTML").(string), s.w.Node("lb1").Address) {
-		html := strings.NewReplacer(words...).Replace(p.eval("document.body.innerHTML").(string))
-		html = regexp.MustCompile(`>port \d+<`).ReplaceAllString(html, ">port 80<")
-		body, err := json.Marshal(html)
-		s.must(err)
-		p.eval("document.body.innerHTML = " + string(body))
-		picture = p.screenshot(scheme)
-	}
-	s.must(os.WriteFile("../docs/"+file, picture, 0o644))
+	html := strings.NewReplacer(words...).Replace(p.eval("document.documentElement.innerHTML").(string))
+	quoted, err := json.Marshal(regexp.MustCompile(`>port \d+<`).ReplaceAllString(html, ">port 80<"))
+	s.must(err)
+	still := p.open("data:text/html,<!doctype html><html class=scripted>", true) // The live page would change meanwhile.
+	still.eval("document.documentElement.innerHTML = " + string(quoted))
+	still.eval(fmt.Sprintf("document.querySelectorAll(%q).forEach((part) => part.remove())", omitted))
+	still.resize(900)
+	s.must(os.WriteFile("../docs/"+file, still.screenshot(scheme), 0o644))
+	still.call("Page.close", nil, nil)
 }
