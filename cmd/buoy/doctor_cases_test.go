@@ -46,7 +46,7 @@ var doctorCases = []struct {
 	},
 	{
 		"no metadata service", func(p *doctorTest) { p.edit(`metadata_url: .*`, "metadata_url: http://127.0.0.1:1/") },
-		"droplet", "droplet_id is auto, and the metadata service does not answer", "curl -s http://127.0.0.1:1/metadata/v1/id; or set droplet_id",
+		"droplet", "droplet_id is auto, and the metadata service does not answer", "curl -s http://127.0.0.1:1/metadata/v1/id\"; or set droplet_id",
 	},
 	{
 		"a frontend that is not bound to the anchor address", func(p *doctorTest) { p.droplet("nyc3", "127.0.0.99") },
@@ -77,13 +77,13 @@ var doctorCases = []struct {
 	},
 	{
 		"a member that is not running", func(p *doctorTest) { p.edit(`peers: .*`, "peers: [127.0.0.99:1]") },
-		"member", "nothing answers at 127.0.0.99:1", "on 127.0.0.99: systemctl start buoy",
+		"member", "nothing answers at 127.0.0.99:1", `on 127.0.0.99: "systemctl start buoy"`,
 	},
 	{"a secret of its own", func(p *doctorTest) {
 		secret, err := peernet.GenerateSecret()
 		p.must(err)
 		p.write("secret", secret+"\n", 0o600)
-	}, "member", "has another secret", "compare: sudo sha256sum .*/lb1/secret"},
+	}, "member", "has another secret", `compare: "sudo sha256sum .*/lb1/secret"`},
 	{
 		"a weak secret", func(p *doctorTest) { p.write("secret", strings.Repeat("QUFB", 10)+"QUE=\n", 0o600) },
 		"secret", "is guessable", "make a new secret for all members with: buoy keygen",

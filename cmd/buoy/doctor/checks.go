@@ -148,16 +148,16 @@ func explainUndefinedSocket(socket, file string, named []string) (found, remedy 
 		path = named[i]
 	case len(named) > 0: // The socket needs a restart, because a reload would keep its mode.
 		path = named[0]
-		todo = append(todo, fmt.Sprintf("write `mode 660 group haproxy` into the line `stats socket %s` of %s, then: systemctl restart haproxy", path, file))
+		todo = append(todo, fmt.Sprintf("write `mode 660 group haproxy` into the line `stats socket %s` of %s, then: \"systemctl restart haproxy\"", path, file))
 	default:
 		if _, err := os.Stat(filepath.Dir(socket)); err != nil {
 			path = "/var/lib/haproxy/stats" // RHEL has the socket there.
 		}
-		todo = append(todo, fmt.Sprintf("write `stats socket %s mode 660 group haproxy level user` into the section global of %s, then: systemctl reload haproxy",
+		todo = append(todo, fmt.Sprintf("write `stats socket %s mode 660 group haproxy level user` into the section global of %s, then: \"systemctl reload haproxy\"",
 			path, file))
 	}
 	if path != socket {
-		todo = append(todo, fmt.Sprintf("write `socket: %s` into this check in buoy.yaml, then: systemctl reload buoy", path))
+		todo = append(todo, fmt.Sprintf("write `socket: %s` into this check in buoy.yaml, then: \"systemctl reload buoy\"", path))
 	}
 	return fmt.Sprintf("HAProxy runs, but %s does not define the stats socket %s, which buoy uses", file, socket), strings.Join(todo, "; ")
 }
@@ -176,5 +176,5 @@ func findSocketRemedy(socket, user, cause string) string {
 		return "HAProxy's packages for RHEL create no /run/haproxy: write `stats socket /var/lib/haproxy/stats mode 660 group haproxy` in haproxy.cfg, and `socket: /var/lib/haproxy/stats` in buoy.yaml"
 	}
 	// A reload does not replace a socket that was deleted.
-	return fmt.Sprintf("grep -r 'stats socket' /etc/haproxy must show %s; then: systemctl restart haproxy", socket)
+	return fmt.Sprintf("grep -r 'stats socket' /etc/haproxy must show %s; then: \"systemctl restart haproxy\"", socket)
 }

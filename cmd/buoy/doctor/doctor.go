@@ -88,7 +88,7 @@ func newWarning(check, remedy, format string, args ...any) Finding {
 }
 
 // seeLogRemedy is the remedy for findings that have no better remedy.
-const seeLogRemedy = "see why: journalctl -u buoy"
+const seeLogRemedy = `see why: "journalctl -u buoy"`
 
 // newProblemFromError returns err as a problem. todo is the remedy if err carries no remedy of its own.
 func newProblemFromError(check string, err error, todo string) Finding {

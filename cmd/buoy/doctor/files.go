@@ -64,7 +64,7 @@ func (d *doctor) examineDataDir(context.Context) []Finding {
 	const check = "data"
 	dir := d.Config.Node.DataDir
 	if err := datadir.Check(dir, d.Config.Cluster, d.Config.Node.ID); err != nil {
-		return []Finding{newProblemFromError(check, err, "check it: ls -ld "+dir)}
+		return []Finding{newProblemFromError(check, err, `check it: "ls -ld `+dir+`"`)}
 	}
 	nearest := findNearestExisting(dir)
 	if nearest != dir && dir != serviceDataDir && unix.Access(nearest, unix.W_OK|unix.X_OK) != nil {
@@ -138,12 +138,12 @@ func (d *doctor) examinePorts(ctx context.Context) []Finding {
 	}
 	var found []Finding
 	if err := d.checkSocket(ctx); err != nil {
-		found = append(found, newProblemFromError("socket", err, "check it: ls -ld "+d.Config.Socket))
+		found = append(found, newProblemFromError("socket", err, `check it: "ls -ld `+d.Config.Socket+`"`))
 	}
 	if err := wiring.ExplainListenError(listen, peernet.CheckListen(ctx, listen)); err != nil {
-		remedy := fmt.Sprintf("see what uses it: ss -ltnp 'sport = :%d'", d.Config.Node.Listen.Port())
+		remedy := fmt.Sprintf("see what uses it: \"ss -ltnp 'sport = :%d'\"", d.Config.Node.Listen.Port())
 		if errors.Is(err, unix.EADDRNOTAVAIL) {
-			remedy = "set node.listen to an address that this shows: ip address"
+			remedy = "set node.listen to an address that this shows: \"ip address\""
 		}
 		found = append(found, newProblem(check, remedy, "%v", err))
 	}

@@ -116,7 +116,7 @@ func (d *doctor) examineAdvertisedAddr(ctx context.Context) []Finding {
 	case !own && node.Listen.Addr() == node.Advertise.Addr():
 		return nil // examinePorts reports the missing address.
 	case !own:
-		return []Finding{newWarning("arrival", "unless a router translates it, set node.advertise to an address that this shows: ip address",
+		return []Finding{newWarning("arrival", "unless a router translates it, set node.advertise to an address that this shows: \"ip address\"",
 			"node.advertise %s is on no interface of this machine", node.Advertise.Addr())}
 	}
 	var found []Finding
@@ -172,7 +172,7 @@ func (d *doctor) listenRemedy(at string) string {
 
 // bindRemedy returns the remedy that makes HAProxy listen at the address at.
 func bindRemedy(at string) string {
-	return fmt.Sprintf("add \"bind %s\" to the frontend in haproxy.cfg, then: systemctl reload haproxy", at)
+	return fmt.Sprintf("add \"bind %s\" to the frontend in haproxy.cfg, then: \"systemctl reload haproxy\"", at)
 }
 
 // canConnect reports whether a TCP connection to address succeeds within a second.

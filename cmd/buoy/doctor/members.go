@@ -146,13 +146,13 @@ func (d *doctor) findMemberRemedy(err error, address string) string {
 	case isError[x509.UnknownAuthorityError](err) && d.Config.TLS != nil:
 		return "use one tls.ca_file on all members"
 	case isError[x509.UnknownAuthorityError](err):
-		return fmt.Sprintf("use one secret and one cluster: on all members; compare: sudo sha256sum %s", d.Config.SecretFile)
+		return fmt.Sprintf("use one secret and one cluster: on all members; compare: \"sudo sha256sum %s\"", d.Config.SecretFile)
 	case isError[x509.CertificateInvalidError](err):
 		return "on the machine whose clock is wrong, run " + hostcheck.SetClock.String()
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Sprintf("on %s: systemctl start buoy", at.Addr())
+		return fmt.Sprintf("on %s: \"systemctl start buoy\"", at.Addr())
 	}
-	return fmt.Sprintf("allow TCP port %d to %s; there: systemctl status buoy", at.Port(), at.Addr())
+	return fmt.Sprintf("allow TCP port %d to %s; there: \"systemctl status buoy\"", at.Port(), at.Addr())
 }
 
 // compareSettings returns a finding for each setting that should be the same on all members, but differs between m and
@@ -259,7 +259,7 @@ func (d *doctor) examineCluster(s view.Status, err error, all []examinedMember) 
 // fallbackRemedy returns where to look for the cause of a problem that has no remedy of its own.
 func fallbackRemedy(p view.Finding, s view.Status) string {
 	if p.Member != "" && p.Member != s.Self {
-		return "on " + p.Member + ": sudo buoy doctor"
+		return "on " + p.Member + ": \"sudo buoy doctor\""
 	}
 	return seeLogRemedy
 }

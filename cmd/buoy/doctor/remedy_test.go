@@ -74,7 +74,7 @@ func TestRemedies(t *testing.T) {
 		},
 		"a data directory that is none": {
 			"data", func(d *doctor) { d.Config.Node.DataDir = plain },
-			"data directory " + plain + ": not a directory", "check it: ls -ld " + plain,
+			"data directory " + plain + ": not a directory", `check it: "ls -ld ` + plain + `"`,
 		},
 		"a hook": {
 			"hooks", func(d *doctor) { d.Config.Hooks.OnStop = []string{plain} },
