@@ -75,7 +75,7 @@ func explainTimeout(err error, waited time.Duration) error {
 	if !strings.Contains(text, "; ") {
 		text += `; check "buoy status" and "journalctl -u buoy" before you try again`
 	}
-	return &causedError{strings.ReplaceAll(text, deadline, fmt.Sprintf("timed out after %v", waited.Round(time.Second))), err}
+	return &causedError{strings.ReplaceAll(text, deadline, fmt.Sprintf("timed out after %v", waited.Truncate(time.Second))), err}
 }
 
 // causedError is an error whose text does not contain its cause.

@@ -75,7 +75,7 @@ func LocalHandler(v Viewer, a Admin) http.Handler {
 		return reloadAnswer{changed}, err
 	}))
 	post("/bridge", func(w http.ResponseWriter, r *http.Request) { readBridgeStates(w, r, a.SetBridge) })
-	registerRequests(a.Do, post)
+	registerRequests(a.Do, timeoutMargin/2, post) // If the leader gives up a forwarded request, its error says why.
 	registerNotifyTester(a, post)
 	registerInviter(a, post)
 	return mux

@@ -45,7 +45,7 @@ func PeerHandler(p Peer, v Viewer, caller Caller) http.Handler {
 	}))
 	// No member asks for a self-test any more, but the route is released.
 	post("/selftest", newActionHandler(selfTestTimeout, p.SelfTest))
-	registerRequests(p.Do, post)
+	registerRequests(p.Do, 0, post)
 	return mux
 }
 

@@ -18,13 +18,14 @@ type doAnswer struct {
 }
 
 // registerRequests registers a route for each kind of fsm.Request. Both operators and members may send these requests.
-func registerRequests(do requestFunc, post func(path string, h http.HandlerFunc)) {
+// Each handler works for the time limit of its request plus margin.
+func registerRequests(do requestFunc, margin time.Duration, post func(path string, h http.HandlerFunc)) {
 	for kind, limit := range fsm.RequestLimits {
 		post("/"+string(kind), func(w http.ResponseWriter, r *http.Request) {
 			var req fsm.Request
 			if kind == fsm.RequestResume || readJSON(w, r, maxSmallBody, &req) { // older builds resume without a body
 				req.Kind = kind
-				newHandler(limit, func(ctx context.Context) (doAnswer, error) {
+				newHandler(limit+margin, func(ctx context.Context) (doAnswer, error) {
 					to, err := do(ctx, req)
 					return doAnswer{to}, err
 				})(w, r)
