@@ -9,6 +9,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/cmd/buoy/setup"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
@@ -40,6 +41,7 @@ If the standby of a pair is down, the command asks whether it is gone for good. 
 			})
 			if err == nil {
 				output.Invitation(cmd.OutOrStdout(), invitation, noToken, codeFile)
+				printLimitOfCode(cmd, g.newClient())
 			}
 			return err
 		},
@@ -47,6 +49,17 @@ If the standby of a pair is down, the command asks whether it is gone for good. 
 	cmd.Flags().BoolVar(&noToken, "no-token", false, "do not pass the API token on to the new machine")
 	cmd.Flags().StringVar(&codeFile, "code-file", "", "write the code to this new `file` and do not print it")
 	return cmd
+}
+
+// printLimitOfCode says why a machine may be unable to join with a code from this node, if the status shows a reason.
+func printLimitOfCode(cmd *cobra.Command, client *api.Local) {
+	status, err := client.Status(cmd.Context())
+	if own, _ := status.Own(); own.Role == fsm.RoleWitness {
+		output.Progress(cmd.ErrOrStderr(), `a code from a witness works only for another witness; to add a balancer, run "sudo buoy invite" on a balancer`)
+	}
+	if err == nil && status.Raft.Leader == "" {
+		output.Progress(cmd.ErrOrStderr(), `no machine can join until the cluster has a leader; "buoy status" says what to do`)
+	}
 }
 
 // requestInvitation calls request, which gets an invitation from the daemon. It refuses unless the code goes to a
