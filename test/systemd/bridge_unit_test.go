@@ -87,7 +87,7 @@ func (m *machine) hasNoBridge() {
 			m.t.Errorf("%s, typed by hand: %s", tc.name, out)
 		}
 		m.run(`cp good.yaml /etc/buoy/buoy.yaml; cp good.cfg /etc/haproxy/haproxy.cfg; rm -f /etc/systemd/system/*.service.d/test.conf
-			systemctl daemon-reload; systemctl restart haproxy buoy-bridge`)
+			systemctl daemon-reload; systemctl reset-failed haproxy; systemctl restart haproxy buoy-bridge`)
 		m.until(tc.name+" no more: it runs", bridgeState, "ActiveState=active\nSubState=running\n")
 	}
 	m.run("echo 'mistake: 1' >>/etc/buoy/buoy.yaml; if systemctl restart buoy-bridge; then exit 1; fi")
