@@ -217,7 +217,8 @@ func TestConfigurationsAreValid(t *testing.T) {
 			if m[2] != "yaml" {
 				continue
 			}
-			text, given := m[3], topKey.FindAllString(m[3], -1)
+			text := regexp.MustCompile("(?m)^"+m[1]).ReplaceAllString(m[3], "") // A block in a list is indented.
+			given := topKey.FindAllString(text, -1)
 			for _, line := range rest {
 				if key := topKey.FindString(line); !slices.Contains(given, key) {
 					text += line + "\n"
