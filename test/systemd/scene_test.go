@@ -52,20 +52,29 @@ func (s *scene) bootDroplets(cloud *dotest.Server) {
 func onHetzner(t *testing.T, latency time.Duration) *scene {
 	t.Helper()
 	s := newScene(t)
+	s.bootOnHetzner(latency)
+	return s
+}
+
+// firstServer is the ID of the first machine at Hetzner.
+const firstServer = 4711
+
+func (s *scene) bootOnHetzner(latency time.Duration) *hetznertest.Server {
+	t := s.t
+	t.Helper()
 	newNetwork(t)
-	const first = 4711
 	project := hetznertest.New()
 	project.SetLatency(latency)
 	project.AddToken("web", token)
 	for i := range 3 {
-		project.AddServer(first+int64(i), netip.AddrFrom4([4]byte{10, 114, 0, byte(i + 2)}))
-		project.PlaceServer(first+int64(i), fmt.Sprintf("lb%d", i+1), "fsn1")
+		project.AddServer(firstServer+int64(i), netip.AddrFrom4([4]byte{10, 114, 0, byte(i + 2)}))
+		project.PlaceServer(firstServer+int64(i), fmt.Sprintf("lb%d", i+1), "fsn1")
 	}
 	project.AddFloatingIP(netip.PrefixFrom(floatingIP, 32), 0)
-	serveMetadata(t, func(number int) http.Handler { return project.Metadata(first + int64(number) - 1) })
+	serveMetadata(t, func(number int) http.Handler { return project.Metadata(firstServer + int64(number) - 1) })
 	s.certificate, s.first = serveAPI(t, router, http.StripPrefix("/v1", project.API())), apiToken
 	s.deliver = func() (at, via string) {
-		return floatingIP.String(), fmt.Sprintf("10.114.0.%d", project.Holder(floatingIP)-first+2)
+		return floatingIP.String(), fmt.Sprintf("10.114.0.%d", project.Holder(floatingIP)-firstServer+2)
 	}
 	s.renewToken = func() {
 		project.AddToken("next", nextToken)
@@ -73,7 +82,7 @@ func onHetzner(t *testing.T, latency time.Duration) *scene {
 		project.DeleteToken(token)
 	}
 	s.boot()
-	return s
+	return project
 }
 
 // instances are the IDs of the three machines at AWS.
