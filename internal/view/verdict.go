@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// maxVerdict lets the verdict fit on a line of 80 characters, even with the prefix and the full stop of `buoy status --check`.
-const maxVerdict = 80 - len("DEGRADED: .")
+// maxVerdict lets the verdict fit on one line of a terminal.
+const maxVerdict = 80
 
 const (
 	verdictNotServed = "Clients are not served"
@@ -21,6 +21,12 @@ func (s Status) Verdict() string {
 	if utf8.RuneCountInString(verdict+place) > maxVerdict {
 		return verdict
 	}
+	return verdict + place
+}
+
+// FullVerdict is Verdict without a limit on its length.
+func (s Status) FullVerdict() string {
+	verdict, place := s.judgeClients()
 	return verdict + place
 }
 
