@@ -66,6 +66,9 @@ func (c *historyCommand) run(cmd *cobra.Command, client *api.Local) error {
 	if err != nil {
 		return err
 	}
+	if !c.asJSON {
+		past = past.WithoutOutageEntries()
+	}
 	events := past.Events(c.since)
 	if c.newest > 0 {
 		events = events[max(0, len(events)-c.newest):]

@@ -158,7 +158,7 @@ func registerViewer(mux *http.ServeMux, v Viewer) {
 		writeJSON(w, http.StatusOK, v.History())
 	})
 	mux.HandleFunc("GET /timeline", func(w http.ResponseWriter, r *http.Request) {
-		writeJSON(w, http.StatusOK, v.Timeline(r.Context(), v.Status(r.Context())))
+		writeJSON(w, http.StatusOK, v.Timeline(r.Context(), v.Status(r.Context())).WithOutageEntries())
 	})
 }
 

@@ -48,6 +48,9 @@ func (f *Fault) extend(record Fault, now time.Time) {
 	if record.Health == HealthDegraded && outage.Until.After(outage.At) {
 		f.Outages = append(f.Outages, outage)
 	}
+	if record.Health == HealthDegraded {
+		f.addOutageEntry(record, now)
+	}
 	f.Health = HealthWarning
 	if 2*f.measureOutages() > f.End(now).Sub(f.At) {
 		f.Health = HealthDegraded

@@ -62,3 +62,51 @@ func TestIncidents(t *testing.T) {
 		}
 	}
 }
+
+func TestScriptsAlsoGetTheOutageAsAnEntry(t *testing.T) {
+	began := time.Now().UTC()
+	// A record that ends at 0 still lasts.
+	record := func(code view.Code, from, until int) view.Fault {
+		f := view.NewFinding(code, string(code)).About("lb1")
+		f.Topic = view.TopicBalancer
+		fault := view.NewFault(f, "lb2", began.Add(time.Duration(from)*time.Second))
+		if until > 0 {
+			fault.Until = new(began.Add(time.Duration(until) * time.Second))
+		}
+		return fault
+	}
+	for name, tc := range map[string]struct {
+		records []view.Fault
+		want    string
+	}{
+		"a failover under two leaders": {
+			[]view.Fault{record(view.FailedCheck, 0, 60), record(view.HolderDown, 1, 2), record(view.HolderDown, 2, 4)},
+			"check warning 1m0s; unserved degraded 3s",
+		},
+		"two outages in one incident": {
+			[]view.Fault{record(view.FailedCheck, 0, 60), record(view.HolderDown, 1, 4), record(view.HolderDown, 30, 32)},
+			"check warning 1m0s; unserved degraded 3s; unserved degraded 2s",
+		},
+		"the outage lasts": {
+			[]view.Fault{record(view.FailedCheck, 0, 0), record(view.HolderDown, 1, 2), record(view.HolderDown, 2, 0)},
+			"check degraded ongoing; unserved degraded ongoing",
+		},
+		"the incident is the outage": {[]view.Fault{record(view.HolderDown, 0, 9)}, "unserved degraded 9s"},
+		"no client has noticed":      {[]view.Fault{record(view.FailedCheck, 0, 9)}, "check warning 9s"},
+	} {
+		forScripts := view.Timeline{Faults: view.MergeFaults(began.Add(time.Hour), tc.records)}.WithOutageEntries()
+		var got []string
+		for _, f := range forScripts.Faults {
+			got = append(got, fmt.Sprint(f.Code, " ", f.Health, " ", f.FormatLength()))
+			if f.PartOf != nil && (f.Outages != nil || !f.PartOf.Equal(began)) {
+				t.Errorf("%s: the entry for the outage must point to its incident, and not repeat the outages: %+v", name, f)
+			}
+		}
+		if strings.Join(got, "; ") != tc.want {
+			t.Errorf("%s: %q, want %q", name, got, tc.want)
+		}
+		if forPeople := forScripts.WithoutOutageEntries().Faults; len(forPeople) != 1 {
+			t.Errorf("%s: people see %+v", name, forPeople)
+		}
+	}
+}

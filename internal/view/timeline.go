@@ -83,6 +83,10 @@ type Fault struct {
 	SeenBy string `json:"seen_by,omitempty"`
 	Topic  Topic  `json:"topic,omitempty"`
 	Fact   string `json:"fact"`
+	// PartOf is set in an entry that only repeats an outage for scripts. It is the At of the incident that has this outage.
+	PartOf *time.Time `json:"part_of,omitempty"`
+
+	outageEntries []Fault // see WithOutageEntries
 }
 
 // Span is a stretch of time.
