@@ -138,9 +138,9 @@ func TestStandbyWithoutTheVoteProbesTheAddress(t *testing.T) {
 		w.clearEvents()
 		w.isolate("lb1", true)
 		time.Sleep(10 * time.Second)
-		w.wantHealth("lb2", view.HealthWarning, "lost contact with lb1")
+		w.wantHealth("lb2", view.HealthWarning, "lb1 does not answer, so there is no quorum")
 		p.set("lb1", cablePulled)
 		time.Sleep(10 * time.Second)
-		w.wantHealth("lb2", view.HealthDegraded, "lost contact with lb1")
+		w.wantHealth("lb2", view.HealthDegraded, "lb1 does not answer, so there is no quorum")
 	})
 }

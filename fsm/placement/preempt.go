@@ -73,7 +73,7 @@ func (p *placer) decidePreemption(a Address, holder, c Candidate, r challengeRes
 	case p.wasSilentAt(a, c): // Only a holder can be probed at the floating IP, so nothing can show that c has recovered.
 		return r.barred(fsm.ReasonWasSilent)
 	case c.Damped():
-		r.until, r.why.Flaps = c.dampedUntil(), len(c.Faults)
+		r.until, r.why.Flaps = c.DampedUntil(), len(c.Faults)
 		return r.barred(fsm.ReasonDamped)
 	case c.Report.HasNoServer():
 		return r.barred(fsm.ReasonNoServer)

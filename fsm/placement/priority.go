@@ -77,8 +77,8 @@ func (c Candidate) effectivePriority() int {
 // member can have it.
 func (c Candidate) Damped() bool { return len(c.Faults) >= dampingFaults }
 
-// dampedUntil returns when the damping of c ends. c must be damped.
-func (c Candidate) dampedUntil() time.Time {
+// DampedUntil returns when the damping of c ends. c must be damped.
+func (c Candidate) DampedUntil() time.Time {
 	return c.Faults[len(c.Faults)-dampingFaults].Add(fsm.FaultWindow)
 }
 

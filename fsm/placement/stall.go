@@ -25,6 +25,7 @@ func (v *View) tolerateStalls(now time.Time) {
 			v.Members[i].hungAt = healthy.hungAt
 			if w := p.awaitDoubt(a, d, p.whyHangMustLast(a, c)); !w.until.IsZero() {
 				healthy.stall = &w
+				healthy.hang = &c.Report.Checks[slices.IndexFunc(c.Report.Checks, fsm.Check.ShowsHang)]
 				v.Members[i] = healthy
 				break
 			}

@@ -26,6 +26,8 @@ type Verdict struct {
 	// Stalls is how long a hang must last to move the address, if the holder's balancer stalls now, or has recently stalled
 	// although the address was moved for that reason. Otherwise it is 0.
 	Stalls time.Duration
+	// Hang is the check that gets no answer, while the address waits for the holder's hang to end. Otherwise it is nil.
+	Hang *fsm.Check
 	// Lacking lists, by the ID of a standby, the backends that the holder serves and that are broken or shut on the standby.
 	Lacking map[string][]string
 
@@ -110,7 +112,7 @@ func (p *placer) addServiceFaults(v *Verdict, holder Candidate) {
 // while the address waits.
 func (p *placer) addStalls(v *Verdict, a Address, holder Candidate) {
 	if holder.stall != nil {
-		v.Stalls = holder.stall.why.Delay
+		v.Stalls, v.Hang = holder.stall.why.Delay, holder.hang
 		v.Dead = p.now.Sub(holder.hungAt) >= symptoms[fsm.SymptomHang].patience
 		return
 	}

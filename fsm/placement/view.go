@@ -43,6 +43,8 @@ type Candidate struct {
 	since time.Time
 	// stall is set while the member hangs, and is taken for healthy all the same: see tolerateStalls.
 	stall *wait
+	// hang is the check that gets no answer during that stall.
+	hang *fsm.Check
 	// hungAt is when the hang of a holder began; zero if it does not hang.
 	hungAt time.Time
 }

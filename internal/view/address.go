@@ -68,6 +68,8 @@ type Address struct {
 	FormerMember string `json:"-"`
 	// Error is why the holder could not be confirmed; "" if it was.
 	Error string `json:"-"`
+	// MayHaveMoved says that the cloud has accepted a move of the address, and has then failed to say where the address is.
+	MayHaveMoved bool `json:"-"`
 	// ExternalChanges is how often this leader has recently claimed the address back. It is 0 unless something else moves
 	// the address away so often that claims are delayed. ClaimAfter is when the delayed claim is due, or zero if no claim
 	// waits.

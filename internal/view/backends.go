@@ -22,6 +22,9 @@ func (s *Status) AddVerdicts(verdicts []placement.Verdict) {
 			if m.RaftID == v.Holder && v.Rank > 0 {
 				m.EffectivePriority = v.Rank
 			}
+			if m.RaftID == v.Holder && v.Hang != nil {
+				m.showHang(*v.Hang)
+			}
 			if len(m.Lacks) == 0 {
 				m.Lacks = FirstNames(v.Lacking[m.RaftID])
 			}
@@ -29,11 +32,20 @@ func (s *Status) AddVerdicts(verdicts []placement.Verdict) {
 	}
 }
 
+// showHang shows that the check hang of m fails. While the address waits, the decision treats that check as passing.
+func (m *Member) showHang(hang fsm.Check) {
+	if i := slices.IndexFunc(m.Checks, func(c Check) bool { return c.Name == hang.Name }); i >= 0 {
+		m.Checks[i].OK, m.Checks[i].Cause = false, hang.Cause
+	}
+	m.hang = &hang
+}
+
 // FirstNames returns the first fsm.MaxNames names, which is as many backends as the status shows.
 func FirstNames(names []string) []string { return names[:min(len(names), fsm.MaxNames)] }
 
 // clientErrorsFinding returns why the clients of a holder whose HAProxy runs get errors.
-func clientErrorsFinding(v placement.Verdict, holder string) Finding {
+func (s Status) clientErrorsFinding(v placement.Verdict, m Member) Finding {
+	holder := m.ID
 	var ports, down, failing []string
 	for _, b := range v.Failing {
 		switch {
@@ -47,9 +59,12 @@ func clientErrorsFinding(v placement.Verdict, holder string) Finding {
 	}
 	fact := "requests to " + holder + " get errors instead of the usual responses"
 	advice := remedy.Advise("look in HAProxy's log there for timeouts, overloaded servers, and rules that deny requests")
+	downEverywhere := s.describeServersDownEverywhere(m, down)
 	switch {
+	case downEverywhere != "" && len(ports) == 0 && !v.Stopped:
+		fact, advice = downEverywhere, adviceStartServers
 	case v.NoServer:
-		fact, advice = fsm.Check{Cause: fsm.CauseNoBackends}.Describe(holder), adviceStartServers
+		fact, advice = DescribeCheck(holder, fsm.Check{Cause: fsm.CauseNoBackends, Missing: m.Report.WorstCheck().Missing}).Fact(), adviceStartServers
 	case v.Stopped:
 		fact = "HAProxy finds no backend for any request on " + holder
 		advice = remedy.Advise("correct the use_backend rules and their maps in haproxy.cfg there")
@@ -61,7 +76,9 @@ func clientErrorsFinding(v placement.Verdict, holder string) Finding {
 	case len(failing) > 0:
 		fact = fmt.Sprintf("all requests for %s fail on %s", fsm.ListBackends(failing), holder)
 	}
-	return NewFinding(NoServer, fact).WithAdvice(advice).About(holder)
+	f := NewFinding(NoServer, fact).WithAdvice(advice).About(holder)
+	f.IsAboutAll = fact == downEverywhere
+	return f
 }
 
 // explainAlternative returns f with the reason why ip does not move to the standby that could serve the failing requests.

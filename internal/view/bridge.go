@@ -15,6 +15,12 @@ func (s Status) BridgeInUse() bool {
 	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.UsesBridge })
 }
 
+// isBridged reports whether other balancers serve the clients of m. The report of m tells the leader so at once, and Member.Bridge
+// follows with the next probe.
+func (s Status) isBridged(m Member) bool {
+	return m.Bridge != nil || (m.Report.Bridged && s.Leads() && s.Holds(m) && m.State != StateUnreachable)
+}
+
 // bridgeFindings returns a warning for each balancer to which a bridge cannot relay clients, once the bridge is in use. It
 // skips a balancer whose daemon has found the cause in haproxy.cfg, because that cause has its own warning.
 func (s Status) bridgeFindings() (found []Finding) {

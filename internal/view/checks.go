@@ -28,15 +28,15 @@ var (
 // explanations holds an explanation for each cause that has a sentence of its own.
 var explanations = map[string]explanation{
 	fsm.CauseGone:        {"not running", adviceStartHAProxy, RepairStartHAProxy, TopicBalancer},
-	fsm.CauseHung:        {"no answer", adviceRestartHAProxy, RepairRestartHAProxy, TopicBalancer},
+	fsm.CauseHung:        {"hangs", adviceRestartHAProxy, RepairRestartHAProxy, TopicBalancer},
 	fsm.CauseStopping:    {"stopping", adviceRestartHAProxy, RepairRestartHAProxy, TopicBalancer},
 	fsm.CauseDataPath:    {"monitor URL fails", adviceRunDoctor, "", TopicBalancer},
-	fsm.CauseNoBackends:  {"no backends", adviceStartServers, "", TopicServers},
-	fsm.CauseNoChecked:   {"no backends", adviceStartServers, "", TopicServers},
-	fsm.CauseMonitorFail: {"monitor fail", remedy.Advise("start the servers that the monitor fail rule in haproxy.cfg requires"), "", TopicServers},
-	fsm.CauseOnlyErrors:  {"only errors", remedy.Advise("try the site, and look for the failed requests in HAProxy's log"), "", TopicServers},
-	fsm.CauseSocket:      {"stats socket", adviceRunDoctor, "", ""},
-	fsm.CauseMonitorURL:  {"monitor URL", remedy.Advise("restore it there: %s", remedy.Setup), RepairHAProxyLines, ""},
+	fsm.CauseNoBackends:  {"all servers down", adviceStartServers, "", TopicServers},
+	fsm.CauseNoChecked:   {"all checked servers down", adviceStartServers, "", TopicServers},
+	fsm.CauseMonitorFail: {"monitor URL answers 503", remedy.Advise("start the servers that the monitor fail rule in haproxy.cfg requires"), "", TopicServers},
+	fsm.CauseOnlyErrors:  {"all requests fail", remedy.Advise("try the site, and look for the failed requests in HAProxy's log"), "", TopicServers},
+	fsm.CauseSocket:      {"stats socket fails", adviceRunDoctor, "", ""},
+	fsm.CauseMonitorURL:  {"monitor-uri missing", remedy.Advise("restore it there: %s", remedy.Setup), RepairHAProxyLines, ""},
 }
 
 // DescribeCheck returns the Finding about a check of member that fails or warns. Unless the cause has an explanation, the fact
@@ -46,6 +46,9 @@ func DescribeCheck(member string, c fsm.Check) Finding {
 	e, isExplained := explanations[c.Cause]
 	f.Topic = cmp.Or(e.topic, Topic("check "+c.Name))
 	f.IsUncertain = c.Cause == fsm.CauseNoBackends || c.Cause == fsm.CauseOnlyErrors
+	if c.Cause == fsm.CauseNoBackends && len(c.Missing) > 0 {
+		f.Text += " for " + fsm.ListBackends(c.Missing)
+	}
 	if isExplained {
 		return f.WithAdvice(e.advice).WithRepair(e.repair).WithDetails(c.Output)
 	}
@@ -106,8 +109,9 @@ func (s Status) findCauseOfFault(m Member) Finding {
 	switch {
 	case m.State == StateUnreachable:
 		return s.UnansweredFinding(m.ID)
-	case !failed.Fault && explanations[failed.Cause].topic == "":
-		// The bridge notices a fault before the check does, and a hang that may be a short pause does not fail the check yet.
+	case m.hang != nil:
+		return DescribeCheck(m.ID, *m.hang)
+	case !failed.Fault && explanations[failed.Cause].topic == "": // The bridge notices a fault before the check does.
 		cause := NewFinding(FailedCheck, "the balancer is not responding on "+m.ID).WithAdvice(adviceRunDoctor).About(m.ID)
 		cause.Topic = TopicBalancer
 		return cause

@@ -18,12 +18,14 @@ func (s Status) clientsFinding(ip Address, holder Member) (Finding, bool) {
 		return f.At(ip.IP), true
 	case ip.CutOff != "":
 		f = s.clientsCutOffFinding(ip, holder)
-	case holder.Bridge != nil: // The bridge serves the clients, and the member has a warning that says so.
+	case s.isBridged(holder): // The bridge serves the clients, and the member has a warning that says so.
 		return f, false
+	case v.Hang != nil && !v.Dead:
+		f = s.findCauseOfFault(holder).withCode(Stalls).withHealth(HealthDegraded).WithAdvice(adviceOnStalls)
 	case v.Dead && holder.Reason == "":
 		f = s.findCauseOfFault(holder).withCode(NoServer)
 	case v.ClientsGetErrors() && !v.Dead:
-		f = clientErrorsFinding(v, holder.ID)
+		f = s.clientErrorsFinding(v, holder)
 	case holder.ClientsFail:
 		f = s.findCauseOfFault(holder).withCode(HolderDown)
 		// If HAProxy runs, then one of the operator's own checks has failed, and buoy does not know what that means for clients.
@@ -34,11 +36,17 @@ func (s Status) clientsFinding(ip Address, holder Member) (Finding, bool) {
 	default:
 		return f, false
 	}
+	if ip.MayHaveMoved {
+		f = f.addSentence("The cloud has accepted a move, but does not confirm it")
+		f.IsUncertain = true
+	}
 	return s.addOutlook(f.At(ip.IP), ip, holder), true
 }
 
 // concernsClientErrors reports whether f says that clients reach the balancer of a holder, and are not served there.
-func (f Finding) concernsClientErrors() bool { return f.Code == NoServer || f.IsRedCertificate() }
+func (f Finding) concernsClientErrors() bool {
+	return f.Code == NoServer || f.IsRedCertificate() || (f.Code == Stalls && f.Health == HealthDegraded)
+}
 
 // IsRedCertificate reports whether f says that a holder has no valid certificate left.
 func (f Finding) IsRedCertificate() bool { return f.Code == Certificate && f.Health == HealthDegraded }
@@ -47,7 +55,7 @@ func (f Finding) IsRedCertificate() bool { return f.Code == Certificate && f.Hea
 func (s Status) addOutlook(f Finding, ip Address, holder Member) Finding {
 	isOtherReached := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible && m.ID != holder.ID && m.PublicFault == "" })
 	switch {
-	case ip.Moving != nil, s.Paused != nil, s.Raft.Leader == "": // The verdict, or another finding, says what happens.
+	case ip.Moving != nil, ip.MayHaveMoved, s.Paused != nil, s.Raft.Leader == "": // The verdict, or another finding, says what happens.
 		return f
 	case ip.Wait != nil && ip.Wait.Until != nil:
 		return s.offerTransfer(f.addSentence("%s", s.describeWait(ip)), ip, ip.Wait.Member)
@@ -59,6 +67,8 @@ func (s Status) addOutlook(f Finding, ip Address, holder Member) Finding {
 		return s.offerTransfer(f.addSentence("The fault seems to be upstream, so the address stays").WithAdvice(adviceOnBlockedAddress), ip, "")
 	case f.concernsClientErrors() && ip.Verdict.Alternative != "":
 		return s.explainAlternative(f, ip, holder)
+	case f.IsAboutAll:
+		return f.addSentence("A move would not help")
 	case f.concernsClientErrors():
 		return f.addSentence("So far, no other balancer is known to do better")
 	case ip.Wait != nil:

@@ -53,7 +53,7 @@ const (
 // Codes about the balancer of Finding.Member. In the comments, "it" is that balancer.
 const (
 	FailedCheck         Code = "check"                // a check fails, or passes with a warning
-	Stalls              Code = "stalls"               // it pauses for longer than its check waits, and a move does not help
+	Stalls              Code = "stalls"               // it hangs for longer than its check waits, and a move does not help
 	Backends            Code = "backends"             // some requests fail, backup servers answer, or it lacks what clients use
 	PortsChanged        Code = "ports_changed"        // haproxy.cfg serves clients at other ports than buoy.yaml names
 	HAProxyLines        Code = "haproxy_lines"        // haproxy.cfg has lost lines that the check needs

@@ -2,6 +2,7 @@ package view_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,8 +106,8 @@ func TestScriptsAlsoGetTheOutageAsAnEntry(t *testing.T) {
 		if strings.Join(got, "; ") != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)
 		}
-		if forPeople := forScripts.WithoutOutageEntries().Faults; len(forPeople) != 1 {
-			t.Errorf("%s: people see %+v", name, forPeople)
+		if incidents := slices.DeleteFunc(forScripts.Faults, func(f view.Fault) bool { return f.PartOf != nil }); len(incidents) != 1 {
+			t.Errorf("%s: the entries without part_of are %+v", name, incidents)
 		}
 	}
 }

@@ -34,6 +34,13 @@ func (s Status) listMissingVoters() []Member {
 	return slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return !m.Voter || m.State != StateUnreachable })
 }
 
+// MayOthersHaveLeader reports whether the members that do not answer this node could have a quorum of their own. A member whose
+// daemon is known to have stopped does not count.
+func (s Status) MayOthersHaveLeader() bool {
+	mayRun := slices.DeleteFunc(s.listMissingVoters(), func(m Member) bool { return m.Silence == "" })
+	return len(mayRun) >= s.Raft.Quorum
+}
+
 // SilenceOfMachine is the Silence of a member whose machine cannot be reached at all.
 const SilenceOfMachine = "the machine is down, or the network or a firewall drops the packets"
 
@@ -69,7 +76,11 @@ func (s Status) noLeaderFinding() Finding {
 		for _, m := range s.listMissingVoters() {
 			missing = append(missing, m.ID)
 		}
-		fact := fmt.Sprintf("%s has no leader, because it has lost contact with %s", s.Self, joinNames(missing, "and"))
+		verb := "do"
+		if len(missing) == 1 {
+			verb = "does"
+		}
+		fact := fmt.Sprintf("%s has no leader: %s %s not answer, so there is no quorum", s.Self, joinNames(missing, "and"), verb)
 		f = NewFinding(NoLeader, fact).WithAdvice(s.adviseOnNoLeader(missing, needed))
 	}
 	return s.addLeaderlessOutlook(f)
@@ -124,6 +135,8 @@ var adviceSeeLog = remedy.Advise("read the log: %s", commandLog)
 // member that seems to serve.
 func (s Status) addLeaderlessOutlook(f Finding) Finding {
 	switch {
+	case s.OnOwnNetwork() && s.MayOthersHaveLeader():
+		return f.addSentence("%s does not have the address, and cannot tell whether one of the others has it", s.Self).withHealth(HealthDegraded)
 	case s.OnOwnNetwork(): // A leader that loses its majority removes the address from its machine.
 		return f.addSentence("Without a leader, no machine has the address").withHealth(HealthDegraded)
 	case s.isOwnHoldUnconfirmed():

@@ -43,9 +43,10 @@ const anyMember = "\x00"
 // pluralVerbs corrects a sentence whose subject becomes several members. Its first two rules keep the verb of another subject.
 var pluralVerbs = strings.NewReplacer(" on "+anyMember, " on "+anyMember, " of "+anyMember, " of "+anyMember,
 	anyMember+" is ", anyMember+" are ", anyMember+" has ", anyMember+" have ", anyMember+" does ", anyMember+" do ",
-	anyMember+" runs, but has ", anyMember+" run, but have ", anyMember+" runs ", anyMember+" run ")
+	anyMember+" runs, but has ", anyMember+" run, but have ", anyMember+" runs ", anyMember+" run ",
+	anyMember+" points", anyMember+" point", " avoids it ", " avoids them ")
 
-// Notices returns the ShownProblems for people. Findings that differ only in their member are one Notice.
+// Notices returns the ShownProblems for people. Findings that differ only in their subject are one Notice.
 func (s Status) Notices() (notices []Notice) {
 	shown := s.ShownProblems()
 	for len(shown) > 0 {
@@ -55,8 +56,8 @@ func (s Status) Notices() (notices []Notice) {
 		shown = slices.DeleteFunc(shown, func(f Finding) bool {
 			isAlike := f.Health == first.Health && f.withoutMember(f.Fact()) == first.withoutMember(first.Fact()) &&
 				(f.Remedy == first.Remedy || f.withoutMember(f.Remedy) == first.withoutMember(first.Remedy))
-			if isAlike && !slices.Contains(members, f.Member) {
-				members, hasOneRemedy = append(members, f.Member), hasOneRemedy && f.Remedy == first.Remedy
+			if isAlike && !slices.Contains(members, f.subject()) {
+				members, hasOneRemedy = append(members, f.subject()), hasOneRemedy && f.Remedy == first.Remedy
 			}
 			return isAlike
 		})
@@ -87,8 +88,19 @@ func (s Status) newNotice(f Finding, members []string, hasOneRemedy bool) Notice
 // word matches a word, a name or a path, without a full stop at its end.
 var word = regexp.MustCompile(`[\w/-]+(\.[\w/-]+)*`)
 
-// withoutMember returns text with anyMember in place of the member that f is about.
+// subject returns the member that f is about. If the cloud does not confirm an address, the address stands in for the member.
+func (f Finding) subject() string {
+	if f.Code == Unconfirmed {
+		return f.Address.String()
+	}
+	return f.Member
+}
+
+// withoutMember returns text with anyMember in place of the subject of f.
 func (f Finding) withoutMember(text string) string {
+	if f.Code == Unconfirmed {
+		return strings.Replace(text, f.subject(), anyMember, 1)
+	}
 	return word.ReplaceAllStringFunc(text, func(w string) string {
 		if w == f.Member {
 			return anyMember

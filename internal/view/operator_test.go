@@ -30,7 +30,7 @@ func TestRecoverIsNotOfferedAgainstEvidence(t *testing.T) {
 	}{
 		"it has taken over, and serves":   {"lb1", true, view.HealthWarning, "lb2 has taken over 203.0.113.10", false},
 		"it has taken over, and is gone":  {"lb1", false, view.HealthDegraded, "cannot move", true},
-		"it has always held, and serves":  {"lb2", true, view.HealthWarning, "lost contact", false},
+		"it has always held, and serves":  {"lb2", true, view.HealthWarning, "no quorum", false},
 		"it has always held, and is gone": {"lb2", false, view.HealthDegraded, "cannot move", true},
 	} {
 		s := alone()

@@ -37,9 +37,3 @@ func (t Timeline) WithOutageEntries() Timeline {
 	slices.SortStableFunc(all, func(a, b Fault) int { return a.At.Compare(b.At) })
 	return Timeline{Moves: t.Moves, Faults: all}
 }
-
-// WithoutOutageEntries returns the timeline for people, which has each incident once.
-func (t Timeline) WithoutOutageEntries() Timeline {
-	incidents := slices.DeleteFunc(slices.Clone(t.Faults), func(f Fault) bool { return f.PartOf != nil })
-	return Timeline{Moves: t.Moves, Faults: incidents}
-}

@@ -89,7 +89,7 @@ func TestStatusOfAPair(t *testing.T) {
 		},
 		"the standby alone": {
 			[]change{giveVoteToHolder, loseLeader, silenceHolder(placement.Comparison{HolderServes: true})},
-			view.HealthWarning, lb1Lost, "lost contact with lb1",
+			view.HealthWarning, lb1Lost, "lb1 does not answer, so there is no quorum",
 		},
 		"the standby alone, and the address is silent": {
 			[]change{giveVoteToHolder, loseLeader, silenceHolder(placement.Comparison{HolderFails: true})}, view.HealthDegraded, lb1Lost, "buoy recover",
@@ -99,7 +99,7 @@ func TestStatusOfAPair(t *testing.T) {
 				s.Pair, s.CanPair, s.PairObstacle = false, true, "lb1 does not have the key"
 				s.Members[0].Voter, s.Raft.Voters = true, 2
 			}},
-			view.HealthWarning, "2 of 2 answer, 2 are needed; survives the loss of 0; pair: true has no effect, because lb1 does not have the key",
+			view.HealthWarning, "2 of 2 up; one failure loses the quorum; pair: true has no effect, because lb1 does not have the key",
 			"sudo buoy setup --pair",
 		},
 	} {

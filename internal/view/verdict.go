@@ -17,28 +17,25 @@ const (
 // Verdict returns the first line of the status, which says whether clients are served. It leaves out where the address is if the
 // names are too long. It needs only what is sent as JSON.
 func (s Status) Verdict() string {
-	verdict, place := s.judgeClients()
+	verdict, place := s.JudgeClients()
 	if utf8.RuneCountInString(verdict+place) > maxVerdict {
 		return verdict
 	}
 	return verdict + place
 }
 
-// FullVerdict is Verdict without a limit on its length.
-func (s Status) FullVerdict() string {
-	verdict, place := s.judgeClients()
-	return verdict + place
-}
-
-// judgeClients returns the two parts of the verdict.
-func (s Status) judgeClients() (verdict, place string) {
+// JudgeClients returns the two parts of the verdict, however long they are.
+func (s Status) JudgeClients() (verdict, place string) {
 	if len(s.Problems) > 0 && (s.Health == HealthDegraded || s.Problems[0].IsUncertain) {
 		worst := s.Problems[0]
 		if i := slices.IndexFunc(s.Addresses, func(ip Address) bool { return ip.IP == worst.Address }); i >= 0 && worst.Code != Unheld {
 			place = ": " + s.DescribePlace(s.Addresses[i])
 		}
-		if worst.IsUncertain {
+		switch {
+		case worst.IsUncertain:
 			return verdictUncertain, place
+		case worst.Code == NoServer && (worst.Repair == RepairStartHAProxy || worst.Repair == RepairRestartHAProxy):
+			return verdictNotServed, place // They do not even get errors.
 		}
 		return cmp.Or(worst.Code.Meaning().Verdict, verdictUncertain), place
 	}
@@ -50,6 +47,8 @@ func (s Status) judgeClients() (verdict, place string) {
 			continue
 		case m.Bridge != nil:
 			m.ID = m.Bridge.Target
+		case slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == Bridged && f.Member == m.ID }):
+			m.ID = "the bridge" // Its target is not known yet.
 		case m.ClientsFail: // During an election there is no finding yet.
 			return verdictUncertain, ""
 		case m.State == StateUnreachable:

@@ -105,16 +105,26 @@ func (s Status) offerTransfer(f Finding, ip Address, target string) Finding {
 // dampedFinding returns the warning that m is damped. Once m has recovered, it names the transfer that ends the damping: to the
 // member for which an address is waiting, and otherwise to the holder.
 func (s Status) dampedFinding(m Member) Finding {
-	f := NewFinding(Damped, m.ID+" has failed repeatedly in the last ten minutes").
-		addSentence("Such a member is damped: it gets the address only as a last resort").Advise("this ends by itself")
+	f := NewFinding(Damped, m.ID+" has failed repeatedly in the last ten minutes, so buoy avoids it until "+s.describeEndOfDamping()).
+		Advise("this needs no action")
 	if i := slices.IndexFunc(s.Addresses, Address.isWaitingForDamped); i >= 0 {
 		ip := s.Addresses[i]
 		return s.offerTransfer(f.Advise("the address returns to %s at %s", ip.Wait.Member, ip.Wait.Until.Local().Format(time.TimeOnly)), ip, ip.Wait.Member)
 	}
 	if m.Eligible && len(s.Addresses) > 0 && s.Addresses[0].isAtRest() {
-		return f.Advise("this ends by itself. To end it now, without a move: %s", s.formatTransferCommand(s.Addresses[0], s.Addresses[0].Holder))
+		return f.Advise("to end that now, without a move: %s", s.formatTransferCommand(s.Addresses[0], s.Addresses[0].Holder))
 	}
 	return f
+}
+
+// describeEndOfDamping returns when no member is damped any more. One time for all lets people see one finding.
+func (s Status) describeEndOfDamping() string {
+	damped := slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return !m.Damped })
+	last := slices.MaxFunc(damped, func(a, b Member) int { return a.DampedUntil.Compare(b.DampedUntil) })
+	if len(damped) > 1 {
+		return formatTimeOfDay(s.Time, last.DampedUntil) + " at the latest"
+	}
+	return formatTimeOfDay(s.Time, last.DampedUntil)
 }
 
 // isAtRest reports whether the address is at its holder, and is neither moving nor waiting to move.
@@ -122,19 +132,16 @@ func (ip Address) isAtRest() bool {
 	return ip.State == AddressClaimed && ip.Moving == nil && (ip.Wait == nil || ip.Wait.Until == nil)
 }
 
-// stallFindings returns a warning for each holder whose balancer stalls.
+var adviceOnStalls = remedy.Advise("find what blocks it, such as Lua code or a lack of CPU time, or raise timeout in its check in buoy.yaml")
+
+// stallFindings returns a warning for each holder whose balancer has hung although the address was moved for that reason. During
+// a hang, the finding about the clients takes its place among the Problems.
 func (s Status) stallFindings() (found []Finding) {
 	for _, ip := range s.Addresses {
-		if ip.Verdict.Stalls == 0 || ip.Verdict.Dead {
-			continue
+		if v := ip.Verdict; v.Stalls > 0 && !v.Dead {
+			f := NewFinding(Stalls, "the balancer on "+ip.Holder+" has hung for longer than its health check allows").About(ip.Holder).At(ip.IP)
+			found = append(found, f.addSentence("The address moves only if a hang lasts %v", v.Stalls).WithAdvice(adviceOnStalls))
 		}
-		f := NewFinding(Stalls, "the balancer on "+ip.Holder+" pauses for longer than its health check allows").About(ip.Holder).At(ip.IP)
-		if ip.Wait != nil && slices.Contains([]string{endsWithMove, endsWithTrial}, waitEnds[ip.Wait.Code]) { // It is pausing now.
-			f.Topic = TopicBalancer
-		} else {
-			f = f.addSentence("The address moves only if a pause lasts %v", ip.Verdict.Stalls)
-		}
-		found = append(found, f.Advise("find what blocks it, such as Lua code or a lack of CPU time, or raise timeout in its check in buoy.yaml"))
 	}
 	return found
 }

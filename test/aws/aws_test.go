@@ -115,7 +115,7 @@ func (c *cluster) expectReadOnlyRole(b *balancer) {
 	c.expectDryRun(b)
 	out, _ := c.balancers[0].runBuoy("status")
 	// If all balancers lack the right, one finding stands for all.
-	if !regexp.MustCompile("(" + b.name + " cannot write|nor can any other member).*" + mayWrite).MatchString(out) {
+	if !regexp.MustCompile("(" + b.name + "|buoy) cannot write.*" + mayWrite).MatchString(out) {
 		c.t.Errorf("buoy status does not say that %s lacks %s:\n%s", b.name, mayWrite, out)
 	}
 	out, code := b.runBuoy("doctor")

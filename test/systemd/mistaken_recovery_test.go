@@ -34,7 +34,7 @@ func (s *lossScene) recoverWitnessByMistake() {
 	c := newCustomer(s.t, s.deliver)
 
 	witness.cutPrivateLink()
-	if f := witness.awaitFinding("has lost contact with"); strings.Contains(f.Text, "recover") {
+	if f := witness.awaitFinding("there is no quorum"); strings.Contains(f.Text, "recover") {
 		s.t.Errorf("the witness offers to recover: %s", f.Text)
 	}
 	if said := witness.run("systemctl stop buoy; runuser -u buoy -- buoy recover 2>&1; systemctl start buoy"); !strings.Contains(said, "lb3 is a witness") {

@@ -120,4 +120,39 @@ var situations = []situation{
 		m.set(func(f *faults) { f.badToken = true })
 		m.run(time.Minute)
 	})},
+	{"token-revoked", "The token that all balancers share is revoked.", threeRanked, onHolder(func(m *machine) {
+		for _, each := range m.machines {
+			each.set(func(f *faults) { f.badToken = true })
+		}
+		m.run(2 * time.Minute)
+	})},
+	{"address-deleted", "The floating IP is deleted at the cloud.", threeRanked, onHolder(func(m *machine) {
+		m.change(func() { m.cloud.isAddressDeleted = true })
+		m.nullRoute(true)
+		m.run(2 * time.Minute)
+	})},
+	{"api-reads-fail", "The API carries out moves, but answers no questions. HAProxy is stopped on the holder.", threeRanked.at(hetzner), onHolder(func(m *machine) {
+		m.change(func() { m.cloud.readsFail = true })
+		stopHAProxy(m)
+	})},
+	{"haproxy-hangs-again", "After a failover for a hang, HAProxy on the new holder has hung for a second.", threeEqual, hangAgain(time.Second)},
+	{"layer2-isolated", "With layer2, the holder loses the network of the members, and the operator types there.", threeRanked.at(layer2), func(s *site) *machine {
+		s.lb(1).set(func(f *faults) { f.isolated = true })
+		s.run(settle)
+		return s.lb(1)
+	}},
+	{"spread", "Nothing is wrong with two addresses.", shape{priorities: []int{100, 100, 100}, addresses: 2, spread: true}, onHolder(func(*machine) {})},
+}
+
+// hangAgain returns a situation in which a hang has moved the address, and HAProxy on the new holder has now hung for so long.
+func hangAgain(length time.Duration) func(*site) *machine {
+	return func(s *site) *machine {
+		s.lb(1).set(haproxyHangs)
+		s.run(10 * time.Second)
+		s.lb(1).repair()
+		s.run(settle)
+		s.holder().set(haproxyHangs)
+		s.run(length)
+		return s.lb(2)
+	}
 }

@@ -58,7 +58,8 @@ func (m *machine) printAll() string {
 	var sent view.Status // The command gets only the JSON.
 	encoded, err := json.Marshal(status)
 	m.must(errors.Join(err, json.Unmarshal(encoded, &sent)))
-	if saysServed := strings.Contains(sent.Verdict(), " served by "); saysServed != m.served() {
+	saysServed, isUnsure := strings.Contains(sent.Verdict(), " served by "), strings.Contains(sent.Verdict(), " may not ")
+	if saysServed != m.served() && !isUnsure {
 		m.fail("the verdict is wrong: %s", sent.Verdict())
 	}
 	var text strings.Builder
@@ -82,8 +83,9 @@ func (m *machine) completeOwnView(own view.Status) view.Status {
 				own.Members[i].Silence = view.SilenceOfMachine
 			}
 		}
-		holder := m.holderOf(m.ips[0])
-		own.AddLostHolders([]view.LostHolder{{IP: m.ips[0], Member: holder.String(), Accepts: holder.isReachedByMembers(true)}})
+		if holder := m.holderOf(m.ips[0]); m.provider != layer2 { // There, no cloud can name the holder.
+			own.AddLostHolders([]view.LostHolder{{IP: m.ips[0], Member: holder.String(), Accepts: holder.isReachedByMembers(true)}})
+		}
 	})
 	recovery := []string{"sudo systemctl stop buoy", "sudo -u buoy buoy recover", "sudo systemctl start buoy"}
 	own.Recovery, own.AssignCommand = remedy.Advice{Text: strings.Join(recovery, "\n"), Commands: recovery}, "sudo buoy assign"
@@ -112,7 +114,7 @@ var masks = []struct {
 	{regexp.MustCompile(`\d\d:\d\d\b`), "hh:mm"},
 	{regexp.MustCompile(`\b(\d+m)?\d+(\.\d+)? ?[mµ]?s\b`), "#s"},
 	{regexp.MustCompile(`term \d+`), "term #"},
-	{regexp.MustCompile(`(\S)  +(#s|ongoing|at least|TOTAL|DETECT|ELECT|CLAIM|CONFIRM|REASON|LASTED|WHAT)`), "$1\t$2"},
+	{regexp.MustCompile(`(\S)  +(#s|ongoing|at least|TOTAL|DETECT|ELECT|CLAIM\b|CONFIRM|REASON|LASTED|WHAT)`), "$1\t$2"},
 	{regexp.MustCompile(`(#s|ongoing|TOTAL|DETECT|ELECT|CLAIM|CONFIRM|LASTED)  +`), "$1\t"},
 }
 
