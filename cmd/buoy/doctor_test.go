@@ -181,7 +181,7 @@ func (p *doctorTest) runningDaemon() {
 	p.must(p.lb1.StartDaemon(p.Context()))
 	p.finds("member lb2", "provider differs", "restart one daemon after the other")
 	p.reset()
-	p.finds("cluster", "differ in settings that must agree", "compare cluster, timing")
+	p.finds("cluster", "differs from that on .* in settings that must agree", "make them agree")
 }
 
 // hideStatsSocket makes the stats socket unreadable for the daemon. As root it changes the owner of the daemon's files,

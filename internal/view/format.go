@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -95,41 +97,46 @@ func (m Member) ChecksText() string {
 // describeState returns the name and the state of c in a few words, and its weight if that is not 0.
 func (c Check) describeState() string {
 	text := c.Name + " ok"
-	switch {
+	switch e, isExplained := explanations[c.Cause]; {
+	case !c.OK && isExplained:
+		text = c.Name + ": " + e.short
 	case !c.OK:
-		output := []rune(cmp.Or(explanations[c.Cause].short, c.Output))
+		output := []rune(c.Output)
 		if len(output) > maxOutputLength {
 			output = append([]rune(strings.TrimSpace(string(output[:maxOutputLength-1]))), '…')
 		}
-		text = c.Name + " FAILS: " + string(output)
+		text = strings.TrimSuffix(c.Name+" fails: "+string(output), ": ")
 	case c.MoreMissing > 0:
 		text += " without " + fsm.ListNames(c.Missing, len(c.Missing)+c.MoreMissing)
 	case len(c.Missing) > 0:
 		text += " without " + strings.Join(c.Missing, " and ")
 	}
 	if c.Weight != 0 {
-		text += fmt.Sprintf(" (%+d)", c.Weight)
+		text += fmt.Sprintf(" (priority %+d)", c.Weight)
 	}
 	return text
 }
 
-// VotersText returns how many voters answer, how many are needed, and how many can still fail. In a pair, it returns which
+// VotersText returns how many voters are up, and how many can still fail. In a pair, it returns which
 // member has the vote.
 func (s Status) VotersText() string {
 	if s.Pair {
 		return s.Vote
 	}
-	needed := fmt.Sprintf("%d are needed", s.Raft.Quorum)
-	if s.Raft.Quorum == 1 {
-		needed = "1 is needed"
+	up, voters := s.countAnsweringVoters(), s.Raft.Voters
+	text := fmt.Sprintf("%d of %d up; ", up, voters)
+	switch {
+	case s.Raft.Leader == "": // The quorum may already be lost.
+		text += fmt.Sprintf("a quorum needs %d", s.Raft.Quorum)
+	case s.Raft.Tolerates > 0:
+		text += "the quorum survives " + FormatCount(s.Raft.Tolerates, "failure")
+	case up < voters:
+		text += "one more failure loses the quorum"
+	default:
+		text += "one failure loses the quorum"
 	}
-	text := fmt.Sprintf("%d of %d answer, %s", s.countAnsweringVoters(), s.Raft.Voters, needed)
-	if s.Raft.Leader != "" { // Without a leader, the majority may already be lost.
-		text += fmt.Sprintf("; survives the loss of %d", s.Raft.Tolerates)
-		n := s.Raft.Voters
-		if n > 2 && n%2 == 0 {
-			text += fmt.Sprintf(" (so would %d voters)", n-1)
-		}
+	if up == voters && voters > 2 && voters%2 == 0 && s.Raft.Leader != "" {
+		text += fmt.Sprintf(", as it would with %d voters", voters-1)
 	}
 	if s.PairObstacle != "" {
 		text += "; pair: true has no effect, because " + s.PairObstacle
@@ -137,11 +144,14 @@ func (s Status) VotersText() string {
 	return text
 }
 
-// NextText returns which member would take over, and why that member comes first.
+// usualReason matches the start of a Successor's Reason. Its second group is a reason that follows from the table of members.
+var usualReason = regexp.MustCompile(`^(priority \d+)(, the [^.]*(?:\.\S[^.]*)*)?`)
+
+// NextText returns which member would take over. It says why only if the priorities do not explain that.
 func (s Status) NextText() string {
 	switch {
 	case s.Next != nil:
-		return s.Next.ID + ": " + s.Next.Reason
+		return s.Next.ID + " " + usualReason.ReplaceAllString(s.Next.Reason, "($1)")
 	case s.Raft.Leader == "":
 		return "unknown without a leader"
 	}
@@ -158,17 +168,22 @@ func (s Status) Headline() string {
 	if len(s.Addresses) == 0 {
 		return cmp.Or(s.Raft.Leader, "no member") + " leads"
 	}
-	holder := s.Addresses[0].Holder
+	var holders, places []string
 	for _, ip := range s.Addresses {
 		if len(s.Addresses) == 1 || (!ip.isSettled() && !s.Electing()) {
 			return s.DescribePlace(ip)
 		}
-		if ip.Holder != holder { // The addresses are spread, or a pause keeps them apart.
-			holder = "several members"
-		}
+		holders, places = append(holders, ip.HolderText()), append(places, ip.IP.String()+" on "+ip.HolderText())
 	}
-	return fmt.Sprintf("%d addresses are on %s", len(s.Addresses), holder)
+	holders = slices.Compact(slices.Sorted(slices.Values(holders)))
+	if len(holders) == 1 || len(places) > maxHeadlineAddresses {
+		return fmt.Sprintf("%d addresses are on %s", len(s.Addresses), joinNames(holders, "and"))
+	}
+	return strings.Replace(strings.Join(places, ", "), " on ", " is on ", 1)
 }
+
+// maxHeadlineAddresses is how many addresses the Headline names if they are on different members.
+const maxHeadlineAddresses = 4
 
 // DescribePlace returns which member has ip, and to which it is moving.
 func (s Status) DescribePlace(ip Address) string {
@@ -187,7 +202,7 @@ func (s Status) DescribePlace(ip Address) string {
 // String returns the floating IP, its state and its holder in a few words.
 func (ip Address) String() string {
 	if ip.Holder != "" && ip.State == AddressLost {
-		return ip.IP.String() + " does not exist at the cloud, as far as buoy can see"
+		return ip.IP.String() + " " + missingAtCloud + ", as far as buoy can see"
 	}
 	state := string(ip.State)
 	if ip.State == AddressClaiming {
@@ -217,23 +232,25 @@ func isMAC(instance string) bool {
 
 // VerifiedText returns how certain the holder of ip is. The caller adds the time of the verification, if there is one.
 func (s Status) VerifiedText(ip Address) string {
+	unconfirmed := "not confirmed by the cloud"
+	if s.OnOwnNetwork() {
+		unconfirmed = "not confirmed"
+	}
 	switch {
 	case ip.VerifiedAt != nil && ip.State == AddressUnverified:
-		return "last verified"
+		return unconfirmed + ", last verified"
 	case ip.VerifiedAt != nil:
 		return "verified"
-	case s.Raft.Leader == "":
-		return "as last known"
 	}
-	return "not verified yet"
+	return unconfirmed
 }
 
-// DescribeHeldSince returns since when and for how long the holder has had ip, after a comma. It is "" if that is not known.
+// DescribeHeldSince returns since when the holder has had ip, after a comma. It is "" if that is not known.
 func (s Status) DescribeHeldSince(ip Address) string {
-	if ip.Since == nil {
+	if ip.Since == nil || (s.OnOwnNetwork() && s.Raft.Leader == "") { // There, a member gives up the address when it stops leading.
 		return ""
 	}
-	return fmt.Sprintf(", here since %s, %s", formatTimeOfDay(s.Time, *ip.Since), formatRoughDuration(s.Time.Sub(*ip.Since)))
+	return ", held since " + formatTimeOfDay(s.Time, *ip.Since)
 }
 
 // formatTransferCommand returns the command that moves ip to a member, or to the best member if member is "".
@@ -251,17 +268,4 @@ func formatTimeOfDay(now, t time.Time) string {
 		return t.Local().Format("15:04")
 	}
 	return t.Local().Format("2006-01-02 15:04")
-}
-
-// formatRoughDuration returns d in a single unit: minutes, hours or days.
-func formatRoughDuration(d time.Duration) string {
-	switch {
-	case d < time.Minute:
-		return "under a minute"
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%d min", d/time.Minute)
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", d/time.Hour)
-	}
-	return fmt.Sprintf("%d days", d/(24*time.Hour))
 }

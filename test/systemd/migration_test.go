@@ -82,7 +82,7 @@ func TestMigration(t *testing.T) {
 		shown := m.types(script, answers...)
 		answers = []answer{{question: codeQuestion, text: codePattern.FindString(shown), secret: true}, yes}
 	})
-	lb3.until("all are members", "buoy status", "survives the loss of 1")
+	lb3.until("all are members", "buoy status", "survives 1 failure")
 	lb3.until("buoy looks on", "buoy status", "-> lb1 (instance 101), paused, verified")
 	g.walk("2. ", (*machine).runs)
 	lb1.until("buoy has taken over", "buoy status", "-> lb1 (instance 101), claimed")

@@ -187,7 +187,7 @@ func (in Installation) CheckBridge(p haproxycfg.Plan) (found []view.Finding) {
 	lacksLines := p.Bridge.LacksBind || (p.Bridge.LacksHeader && keepsAddress)
 	switch {
 	case in.BridgeInUse && lacksLines:
-		fact := fmt.Sprintf("not all other balancers can relay clients to %s: its haproxy.cfg lacks lines for the bridge", name)
+		fact := fmt.Sprintf("haproxy.cfg on %s lacks lines for the bridge", name)
 		found = append(found, in.newWarning(view.BridgeLines, fact, adviceRunSetup).WithRepair(view.RepairBridgeLines))
 	case len(p.Bridge.Strangers) > 0 && !awaitsPartner:
 		fact := fmt.Sprintf("haproxy.cfg on %s still accepts the PROXY protocol from %s, which is not a balancer of this cluster", name, p.Bridge.Strangers[0])
