@@ -20,8 +20,6 @@ func (s Status) clientsFinding(ip Address, holder Member) (Finding, bool) {
 		f = s.clientsCutOffFinding(ip, holder)
 	case s.isBridged(holder): // The bridge serves the clients, and the member has a warning that says so.
 		return f, false
-	case v.Hang != nil && !v.Dead:
-		f = s.findCauseOfFault(holder).withCode(Stalls).withHealth(HealthDegraded).WithAdvice(adviceOnStalls)
 	case v.Dead && holder.Reason == "":
 		f = s.findCauseOfFault(holder).withCode(NoServer)
 	case v.ClientsGetErrors() && !v.Dead:
@@ -44,9 +42,7 @@ func (s Status) clientsFinding(ip Address, holder Member) (Finding, bool) {
 }
 
 // concernsClientErrors reports whether f says that clients reach the balancer of a holder, and are not served there.
-func (f Finding) concernsClientErrors() bool {
-	return f.Code == NoServer || f.IsRedCertificate() || (f.Code == Stalls && f.Health == HealthDegraded)
-}
+func (f Finding) concernsClientErrors() bool { return f.Code == NoServer || f.IsRedCertificate() }
 
 // IsRedCertificate reports whether f says that a holder has no valid certificate left.
 func (f Finding) IsRedCertificate() bool { return f.Code == Certificate && f.Health == HealthDegraded }

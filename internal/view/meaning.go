@@ -7,7 +7,7 @@ import (
 // Meaning is what a Code means to all that show findings: the status, the page, doctor, setup, alerts and metrics.
 type Meaning struct {
 	// Health is the severity. NoLeader and ManyElections are degraded if clients may fail for that reason, and NoCluster is only a
-	// warning while the node is looking for its cluster. Stalls is degraded during a hang.
+	// warning while the node is looking for its cluster.
 	Health Health
 	Harm   Harm
 	// Verdict says what the clients get, if that is why the Health is HealthDegraded.
@@ -78,7 +78,7 @@ var Meanings = map[Code]Meaning{
 	NoLeader: {Health: HealthWarning, Harm: ClientsMayFail, Topic: TopicContact},
 	Paused:   {Health: HealthWarning, Harm: ClientsMayFail},
 	SlowMove: {Health: HealthWarning, Harm: ClientsMayFail},
-	Stalls:   {Health: HealthWarning, Harm: ClientsMayFail, Verdict: verdictNotServed, HiddenBy: []Code{Bridged}},
+	Stalls:   {Health: HealthWarning, Harm: ClientsMayFail, HiddenBy: []Code{Bridged}},
 	Bridged: {
 		Health: HealthWarning, Harm: ClientsMayFail, Topic: TopicBalancer,
 		Alert: Alert{fsm.EventBridged, "HAProxy on %s is down, and the bridge serves its clients", "HAProxy on %s serves again"},

@@ -132,16 +132,20 @@ func (ip Address) isAtRest() bool {
 	return ip.State == AddressClaimed && ip.Moving == nil && (ip.Wait == nil || ip.Wait.Until == nil)
 }
 
-var adviceOnStalls = remedy.Advise("find what blocks it, such as Lua code or a lack of CPU time, or raise timeout in its check in buoy.yaml")
-
-// stallFindings returns a warning for each holder whose balancer has hung although the address was moved for that reason. During
-// a hang, the finding about the clients takes its place among the Problems.
+// stallFindings returns a warning for each holder whose balancer hangs while the address waits, or has recently done so. A hang has
+// the same name here as in the findings that follow if it lasts.
 func (s Status) stallFindings() (found []Finding) {
 	for _, ip := range s.Addresses {
-		if v := ip.Verdict; v.Stalls > 0 && !v.Dead {
-			f := NewFinding(Stalls, "the balancer on "+ip.Holder+" has hung for longer than its health check allows").About(ip.Holder).At(ip.IP)
-			found = append(found, f.addSentence("The address moves only if a hang lasts %v", v.Stalls).WithAdvice(adviceOnStalls))
+		if ip.Verdict.Stalls == 0 || ip.Verdict.Dead {
+			continue
 		}
+		f := NewFinding(Stalls, "the balancer on "+ip.Holder+" has hung for longer than its health check allows").About(ip.Holder).
+			addSentence("The address moves only if a hang lasts %v", ip.Verdict.Stalls)
+		if holder, _ := s.Member(ip.Holder); holder.hang != nil {
+			f = s.findCauseOfFault(holder).withCode(Stalls).WithRepair("")
+			f.IsUncertain = !s.isBridged(holder) // Clients wait, and may still get their answers.
+		}
+		found = append(found, f.At(ip.IP).Advise("find what blocks it, such as Lua code or a lack of CPU time, or raise timeout in its check in buoy.yaml"))
 	}
 	return found
 }

@@ -141,7 +141,11 @@ var situations = []situation{
 		s.run(settle)
 		return s.lb(1)
 	}},
-	{"spread", "Nothing is wrong with two addresses.", shape{priorities: []int{100, 100, 100}, addresses: 2, spread: true}, onHolder(func(*machine) {})},
+	{"bridge-just-begun", "HAProxy on the holder has just been killed, and its bridge has begun to serve.", bridged, func(s *site) *machine {
+		stopHAProxy(s.lb(1))
+		s.run(2 * step)
+		return s.lb(2)
+	}},
 }
 
 // hangAgain returns a situation in which a hang has moved the address, and HAProxy on the new holder has now hung for so long.
