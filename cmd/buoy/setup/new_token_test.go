@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -115,6 +116,11 @@ func TestBadTokenChangesNothing(t *testing.T) {
 	f.fails(Options{Yes: true, TokenFile: "new"}, "", "new was not installed", "use a token of the account that has them")
 	f.wantToken(oldToken)
 	f.wantActions()
+}
+
+func TestSilentAPIIsNoFaultOfTheToken(t *testing.T) {
+	err := explainAPIError(droplet(), fmt.Errorf("list the addresses: %w", context.DeadlineExceeded))
+	wantTexts(t, err.Error(), "the API of DigitalOcean did not answer in time; try again")
 }
 
 // The daemon's status names the revoked token until the daemon has tested the new token.

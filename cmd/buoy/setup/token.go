@@ -172,6 +172,8 @@ func (s *Setup) planTokenFile(p *plan, m *machineFacts, a *account) {
 func explainAPIError(m *machineFacts, err error) error {
 	refusal, _ := errors.AsType[*cloudhttp.APIError](err)
 	switch {
+	case errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, assigner.ErrNoConnection):
+		return remedy.Add(fmt.Errorf("the API of %s did not answer in time", m.cloud.Title), "try again")
 	case refusal == nil:
 		return err
 	case refusal.Status == http.StatusUnauthorized:
