@@ -72,6 +72,28 @@ func TestDurationsByAWrongClock(t *testing.T) {
 	}
 }
 
+// TestRefusedOrderByAWrongClock: a move counts from its first order, whatever the clock of that leader has shown.
+func TestRefusedOrderByAWrongClock(t *testing.T) {
+	for name, ahead := range clocks {
+		t.Run(name, func(t *testing.T) {
+			three(t, func(t *testing.T, w *world) {
+				term := w.leader().replica.Raft.CurrentTerm()
+				o := fsm.Order{
+					IP: testIP, From: "lb1", To: w.nodes["lb2"].member.ID, Code: fsm.ReasonFault, Term: term, At: time.Now().Add(ahead),
+					Detect: 20 * time.Second, Requests: 1,
+				}
+				w.enter(fsm.Command{Ticket: &fsm.Ticket{Epoch: term, Seq: w.leader().replica.State().Ticket.Seq + 1, Order: &o}})
+				time.Sleep(3 * time.Second) // The leader gives the order up, because lb1 is healthy.
+				w.nodes["lb1"].fault()
+				w.settles("lb2", 10*time.Second)
+				if s := w.nodes["lb2"].Status().LastMove().Stages; s.Total() < 23*time.Second || s.Total() > 30*time.Second {
+					t.Errorf("the move took %+v, want 23 seconds or a little more", s)
+				}
+			})
+		})
+	}
+}
+
 // TestArrivalIsMonotonic: a clock that is set while the daemon runs does not change how old an entry is. It runs outside of a
 // bubble, whose clocks are never set.
 func TestArrivalIsMonotonic(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 // verifyAddress asks the cloud who has the address, and writes nothing.
 func (l *loop) verifyAddress(p placement.Placement, state fsm.State, now time.Time) {
-	a, o := l.lead.addresses[p.IP], l.orderFor(p, state, now)
+	a, o := l.lead.addresses[p.IP], l.addEarlierAttempts(l.orderFor(p, state, now))
 	open, last := a.unansweredOrder(p, state, now), l.loadMemory(p.IP, state).Move
 	a.drift.rescheduleIfDue(now)
 	l.startBarrierIfStale()
@@ -76,7 +76,7 @@ func (l *loop) handleVerification(a *address, o, open fsm.Order, h assigner.Hold
 	switch {
 	case step == placement.StepAdopt:
 		a.abandonedUntil = time.Time{}
-		l.noteConfirmed(a, open.ByOurClock(), out)
+		l.noteConfirmed(a, l.addEarlierAttempts(open.ByOurClock()), out)
 	case h.Unknown: // the provider cannot tell the holder, so the log counts
 		a.observedLocation = observedLocation{instance: l.replica.State().Claims[o.IP].Instance, known: true}
 		a.abandonedUntil = time.Time{}

@@ -92,6 +92,7 @@ type site struct {
 type sharedFaults struct {
 	nullRouted bool
 	apiFails   bool // it answers 500
+	writesFail bool // it answers 500, but only to writes
 	apiGone    bool // no machine gets a connection to it
 	falseEvidence
 }
