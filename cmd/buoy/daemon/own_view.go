@@ -25,11 +25,11 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 	// A daemon that has just started finds a leader in a moment, unless the other members are silent.
 	isStarting := time.Since(a.startedAt) <= startNoticeDelay
 	queries, endQueries := context.WithCancel(context.WithoutCancel(ctx))
-	members, holdsAlone := slices.Clone(own.Members), own.HoldsAlone
+	members, holdsAlone, isElecting := slices.Clone(own.Members), own.HoldsAlone, own.Electing()
 	var holders []view.LostHolder
 	hasNetwork := true
 	var search sync.WaitGroup
-	if a.lost != nil && !own.Electing() && len(members) > 1 {
+	if a.lost != nil && !isElecting && len(members) > 1 {
 		search.Go(func() {
 			if isStarting && clock.Sleep(queries, silentMembersDelay) != nil {
 				return
@@ -50,7 +50,10 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 	if own.Others != nil && len(own.Others.Addresses) > 0 { // They have a newer log. A witness may list no address.
 		own.Addresses = slices.Clone(own.Others.Addresses)
 	}
-	own.AddLostHolders(a.addOwnHint(holders))
+	if !isElecting && own.Others == nil { // The hint lags behind a move, so a log that is up to date knows better.
+		holders = a.addOwnHint(holders)
+	}
+	own.AddLostHolders(holders)
 	a.addFirewall(own)
 	if !isStarting {
 		config, shell := os.Getenv("BUOY_CONFIG"), detectShellEnv()
