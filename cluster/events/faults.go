@@ -21,7 +21,7 @@ type FaultRecord struct {
 	inquired []view.Finding // what the last inquiry has found since the leader was lost
 }
 
-// NewFaultRecord returns a record that begins with these faults, all of which have ended.
+// NewFaultRecord returns a record that begins with these faults. All have ended, except those that `buoy recover` has continued.
 func NewFaultRecord(past []view.Fault) *FaultRecord {
 	return &FaultRecord{faults: past, changed: make(chan struct{}, 1), leaderless: make(chan struct{})}
 }
@@ -122,16 +122,26 @@ func (c *Changes) recordFaults(s view.Status, leads bool) {
 		})
 		known = append(slices.DeleteFunc(slices.Clone(s.Findings), isHearsay), r.inquired...)
 	}
-	var current []view.Fault
+	current := slices.DeleteFunc(slices.Clone(r.faults), func(f view.Fault) bool { return !outlastsRecovery(f, s) })
 	for _, f := range known {
 		if f.Topic != "" && !isJoining(s, f.Member) {
 			current = append(current, view.NewFault(f, s.Self, now))
 		}
 	}
 	r.update(current, func(f view.Fault) bool {
-		m, _ := s.Member(f.Member)
-		return f.Code == view.NoLeader || m.ID == s.Self || (leads && m.State != view.StateUnreachable)
+		m, isMember := s.Member(f.Member)
+		if f.Code == view.NoLeader {
+			return isMember
+		}
+		return m.ID == s.Self || (leads && m.State != view.StateUnreachable)
 	}, now)
+}
+
+// outlastsRecovery reports whether f is about a member that `buoy recover` has removed, and an address has not reached a member since.
+func outlastsRecovery(f view.Fault, s view.Status) bool {
+	isMember := func(name string) bool { _, ok := s.Member(name); return ok }
+	isStranded := func(a view.Address) bool { return !isMember(a.Holder) }
+	return f.Until == nil && f.Code == view.NoLeader && !isMember(f.Member) && slices.ContainsFunc(s.Addresses, isStranded)
 }
 
 // isJoining reports whether the member called name is not a full member yet.

@@ -104,6 +104,27 @@ func NewFault(f Finding, seenBy string, now time.Time) Fault {
 	return Fault{At: now.UTC(), Code: f.Code, Health: f.Health, Member: f.Member, SeenBy: seenBy, Topic: f.Topic, Fact: oneline.Within(cause, maxRecordedText)}
 }
 
+// AddRecovery returns the stored faults of the member self after `buoy recover` has removed the lost members. A fault that was lasting
+// when the daemon stopped goes on, unless the cluster has had a leader since: lastEntry is the time of the last entry in its log.
+func AddRecovery(faults []Fault, self string, lost []Member, lastEntry, now time.Time) []Fault {
+	faults = slices.Clone(faults)
+	var names []string
+	for _, m := range lost {
+		names = append(names, m.ID)
+		for i, f := range slices.Backward(faults) {
+			if f.Member != m.ID || f.Code != NoLeader {
+				continue
+			}
+			if f.AtLeast && f.End(now).After(lastEntry) { // It was recorded only when the election was overdue.
+				faults[i].At, faults[i].Until = f.At.Add(-slowElectionThreshold), nil
+			}
+			break
+		}
+	}
+	fact := fmt.Sprintf("the cluster was recovered on %s, without %s", self, joinNames(slices.Sorted(slices.Values(names)), "and"))
+	return append(faults, Fault{At: now.UTC(), Until: new(now.UTC()), Code: NoLeader, Health: HealthWarning, Member: self, SeenBy: self, Fact: fact})
+}
+
 // End returns when f has ended, or now if it lasts. That is never before its beginning, whatever the clocks have said.
 func (f Fault) End(now time.Time) time.Time {
 	return f.At.Add(max(cmp.Or(f.Until, &now).Sub(f.At), 0))

@@ -25,8 +25,8 @@ func (s *site) refuseWhile(cause func()) {
 	s.lb(2).set(func(f *faults) { f.readOnly = false })
 }
 
-// wantRecordedTotal waits for the next move, and expects that the history counts it from began on.
-func (s *site) wantRecordedTotal(began time.Time) fsm.Transition {
+// wantRecordedTotal waits for the next move, and expects that the history counts it from began on, give or take slack.
+func (s *site) wantRecordedTotal(began time.Time, slack time.Duration) fsm.Transition {
 	var move fsm.Transition
 	if !s.await(3*time.Minute, func() bool {
 		if last := s.status().LastMove(); last != nil {
@@ -36,7 +36,7 @@ func (s *site) wantRecordedTotal(began time.Time) fsm.Transition {
 	}) {
 		s.fail("the address has not moved: %s", s.describe())
 	}
-	if took := move.At.Sub(began); (move.Stages.Total() - took).Abs() > 1500*time.Millisecond {
+	if took := move.At.Sub(began); (move.Stages.Total() - took).Abs() > slack {
 		s.fail("a move of %v is recorded as %v: %+v", took, move.Stages.Total(), move.Stages)
 	}
 	return move
@@ -82,7 +82,7 @@ func TestTotalCoversTheWholeMove(t *testing.T) {
 			inSite(t, threeRanked, func(s *site) {
 				began := time.Now()
 				tc.delay(s, func() { tc.cause(s.lb(1)) })
-				if move := s.wantRecordedTotal(began); move.Stages.Detect > 3*time.Second {
+				if move := s.wantRecordedTotal(began, 1500*time.Millisecond); move.Stages.Detect > 3*time.Second {
 					s.fail("the wait for the cloud counts as detection: %+v", move.Stages)
 				}
 			})
@@ -103,7 +103,7 @@ func TestTotalLeavesOutAMoveThatWasGivenUp(t *testing.T) {
 			s.wantMoves(0, time.Minute)
 			began := time.Now()
 			s.lb(1).powerOff()
-			s.wantRecordedTotal(began)
+			s.wantRecordedTotal(began, 1500*time.Millisecond)
 		})
 	}
 }

@@ -44,7 +44,16 @@ func openFaultStore(dir *datadir.Dir, fetch func(context.Context, string, string
 		log.Warn("the record of past faults cannot be read, and begins anew", "error", err)
 		past = nil
 	}
-	return &faultStore{own: events.NewFaultRecord(endFaults(past, time.Now())), dir: dir, fetch: fetch, log: log, others: map[string][]view.Fault{}}
+	return &faultStore{own: events.NewFaultRecord(past), dir: dir, fetch: fetch, log: log, others: map[string][]view.Fault{}}
+}
+
+// recordRecovery adds to the stored record that `buoy recover` has removed the lost members. See view.AddRecovery.
+func recordRecovery(dir *datadir.Dir, lost []view.Member, lastEntry time.Time) error {
+	var past []view.Fault
+	if err := dir.ReadFaults(&past); err != nil || len(lost) == 0 {
+		return err
+	}
+	return dir.WriteFaults(view.AddRecovery(past, dir.Name, lost, lastEntry, time.Now()))
 }
 
 // endFaults returns the faults, of which those that last now end at the given time.

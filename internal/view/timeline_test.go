@@ -1,0 +1,26 @@
+package view
+
+import (
+	"testing"
+	"time"
+)
+
+func TestRecoveryContinuesOnlyTheFaultThatWasLasting(t *testing.T) {
+	now := time.Now()
+	lastEntry := now.Add(-time.Hour)
+	for name, tc := range map[string]struct {
+		endedAgo                   time.Duration
+		isInterrupted, wantsToLast bool
+	}{
+		"the daemon was stopped during the fault":  {time.Minute, true, true},
+		"the daemon has seen the end of the fault": {time.Minute, false, false},
+		"the cluster has had a leader since":       {2 * time.Hour, true, false},
+	} {
+		end := now.Add(-tc.endedAgo)
+		stored := []Fault{{At: end.Add(-time.Minute), Until: &end, AtLeast: tc.isInterrupted, Code: NoLeader, Member: "lb1"}}
+		got := AddRecovery(stored, "lb2", []Member{{ID: "lb1"}}, lastEntry, now)
+		if len(got) != 2 || (got[0].Until == nil) != tc.wantsToLast || got[1].Fact != "the cluster was recovered on lb2, without lb1" {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package walk
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/cluster/events"
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// recoverOnStandby is the situation in which the holder and lb3 lose their power, and the operator recovers the cluster on lb2.
+func recoverOnStandby(s *site) *machine {
+	recoverWithRecord(s.lb(2))
+	s.run(settle)
+	return s.lb(2)
+}
+
+// recoverWithRecord is surviveAlone, with what `buoy recover` adds to the record of faults.
+func recoverWithRecord(survivor *machine) {
+	lastEntry := time.Now()
+	var lost []view.Member
+	for _, m := range survivor.losesAllOthers() {
+		lost = append(lost, view.Member{ID: m.String()})
+	}
+	survivor.killDaemon()
+	stored := survivor.record.List()
+	for i, f := range stored {
+		if f.Until == nil {
+			stored[i].Until, stored[i].AtLeast = new(time.Now()), true
+		}
+	}
+	survivor.record = events.NewFaultRecord(view.AddRecovery(stored, survivor.String(), lost, lastEntry, time.Now()))
+	survivor.recoverAlone()
+}
+
+// inquire lets the record of m ask the cloud and the other members while m has no leader, as a daemon does.
+func (m *machine) inquire() {
+	d := m.daemon
+	go m.record.Inquire(m.t.Context(), func(context.Context) view.Status { return m.completeOwnView(d.Status()) })
+}
+
+func TestHistoryAfterRecover(t *testing.T) {
+	inSite(t, threeRanked, func(s *site) {
+		survivor, began := s.lb(2), time.Now()
+		survivor.inquire()
+		recoverOnStandby(s)
+		const slack = 3 * time.Second // A node without a leader looks at its status once a second.
+		move := s.wantRecordedTotal(began, slack)
+		if move.Code != fsm.MoveFirst || move.From != "lb1" || !strings.Contains(move.Reason, "lb1 was lost") || !strings.Contains(move.Reason, "recovered") {
+			s.fail("the move is recorded as %+v", move)
+		}
+		faults := survivor.collectFaults()
+		isOutage := func(f view.Fault) bool {
+			return f.Member == "lb1" && f.Health == view.HealthDegraded && (f.End(time.Now()).Sub(f.At)-move.At.Sub(began)).Abs() < slack
+		}
+		isRecovery := func(f view.Fault) bool { return f.Fact == "the cluster was recovered on lb2, without lb1 and lb3" }
+		if !slices.ContainsFunc(faults, isOutage) || !slices.ContainsFunc(faults, isRecovery) {
+			s.fail("want an outage of %v and the recovery, got %+v", move.At.Sub(began), faults)
+		}
+	})
+}
+
+// TestHistoryAfterTheHolderWasRemoved removes a lost holder during a pause. That is not a recovery.
+func TestHistoryAfterTheHolderWasRemoved(t *testing.T) {
+	inSite(t, threeRanked, func(s *site) {
+		s.operate(fsm.RequestPause, nil)
+		s.lb(1).powerOff()
+		s.run(10 * time.Second)
+		s.must(s.command(fsm.Request{Kind: fsm.RequestRemove, Member: s.lb(1).member.ID, Force: true}))
+		s.operate(fsm.RequestResume, nil)
+		s.run(10 * time.Second)
+		if move := s.status().LastMove(); move.Reason != "the holder lb1 was removed from the cluster" {
+			s.fail("the move is recorded as %+v", move)
+		}
+	})
+}
