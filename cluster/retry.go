@@ -42,7 +42,7 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 	a.missing = errors.Is(err, assigner.ErrNoAddress)
 	a.lastError = oneline.Of(err.Error())
 	if was == "" || oneline.WithoutNumbers(a.lastError) != oneline.WithoutNumbers(was) {
-		l.log.Warn("cannot confirm the address", "ip", o.IP, "error", err, "own_fault", isOwnFault(err), "retry_in", delay)
+		l.log.Warn("cannot move or verify the address", "ip", o.IP, "error", err, "own_fault", isOwnFault(err), "retry_in", delay)
 	}
 }
 

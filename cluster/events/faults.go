@@ -19,6 +19,7 @@ type FaultRecord struct {
 	mu       sync.Mutex
 	faults   []view.Fault   // the oldest first
 	inquired []view.Finding // what the last inquiry has found since the leader was lost
+	missing  []string       // the voters that have not answered that inquiry
 }
 
 // NewFaultRecord returns a record that begins with these faults. All have ended, except those that `buoy recover` has continued.
@@ -47,11 +48,24 @@ func (r *FaultRecord) Inquire(ctx context.Context, status func(context.Context) 
 		}
 		if s := status(ctx); s.Raft.Leader == "" {
 			r.mu.Lock()
-			r.inquired = s.ListLeaderlessFaults()
+			r.inquired, r.missing = s.ListLeaderlessFaults(), listSilentVoters(s)
 			r.mu.Unlock()
 		}
 		_ = clock.Sleep(ctx, inquiryInterval) // The loop ends with ctx.
 	}
+}
+
+// listSilentVoters returns the names of the voters that have not answered the node with the status s, unless the others are a quorum.
+func listSilentVoters(s view.Status) (names []string) {
+	for _, m := range s.Members {
+		if m.Voter && m.State == view.StateUnreachable {
+			names = append(names, m.ID)
+		}
+	}
+	if s.Raft.Voters-len(names) >= s.Raft.Quorum {
+		return nil
+	}
+	return names
 }
 
 // inquiryInterval spares the cloud's API.
@@ -112,8 +126,9 @@ func (c *Changes) recordFaults(s view.Status, leads bool) {
 	if c.leaderLost {
 		signal(r.leaderless)
 	} else {
-		r.inquired = nil
+		r.inquired, r.missing = nil, nil
 	}
+	c.logMissingVoters(r.missing)
 	known := s.ShownProblems()
 	if !leads {
 		isHearsay := func(f view.Finding) bool { return f.Member != s.Self || f.Code != view.FailedCheck }

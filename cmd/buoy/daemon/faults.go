@@ -41,7 +41,7 @@ type faultStore struct {
 func openFaultStore(dir *datadir.Dir, fetch func(context.Context, string, string) ([]view.Fault, error), log hclog.Logger) *faultStore {
 	var past []view.Fault
 	if err := dir.ReadFaults(&past); err != nil {
-		log.Warn("the record of past faults cannot be read, and begins anew", "error", err)
+		log.Warn("cannot read the history of faults, starting a new one", "error", err)
 		past = nil
 	}
 	return &faultStore{own: events.NewFaultRecord(past), dir: dir, fetch: fetch, log: log, others: map[string][]view.Fault{}}
