@@ -85,10 +85,11 @@ func (r remote) sendRequest(ctx context.Context, method, path string, body any, 
 		return r.explain(oneline.CleanError(err)) // The error may quote a certificate.
 	}
 	defer drainBody(resp)
-	if resp.StatusCode != http.StatusOK {
-		read = func(io.Reader) error { return r.readError(resp) }
+	if resp.StatusCode == http.StatusOK {
+		err = read(resp.Body)
+	} else {
+		err = r.readError(resp)
 	}
-	err = read(resp.Body)
 	if r.local && errors.Is(err, context.DeadlineExceeded) {
 		return explainTimeout(err, time.Since(start))
 	}
