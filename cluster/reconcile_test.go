@@ -96,7 +96,7 @@ func TestRepeatedErrorIsLoggedOnce(t *testing.T) {
 			t.Errorf("the status shows %q, not the latest", got)
 		}
 	}
-	if n := strings.Count(log.String(), "cannot confirm"); n != 3 {
+	if n := strings.Count(log.String(), "cannot move or verify"); n != 3 {
 		t.Errorf("%d lines, want 3:\n%s", n, &log)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/buoy-lb/buoy/cluster/events"
+	clusterevents "github.com/buoy-lb/buoy/cluster/events"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -33,7 +33,7 @@ func recoverWithRecord(survivor *machine) {
 			stored[i].Until, stored[i].AtLeast = new(time.Now()), true
 		}
 	}
-	survivor.record = events.NewFaultRecord(view.AddRecovery(stored, survivor.String(), lost, lastEntry, time.Now()))
+	survivor.record = clusterevents.NewFaultRecord(view.AddRecovery(stored, survivor.String(), lost, lastEntry, time.Now()))
 	survivor.recoverAlone()
 }
 
