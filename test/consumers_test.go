@@ -50,7 +50,7 @@ func TestE2EConsumerScripts(t *testing.T) {
 	}
 	t.Run("this build", func(t *testing.T) {
 		t.Parallel()
-		playForConsumers(t, testutil.RaceBuoy(t), all)
+		playForConsumers(t, testutil.ReleaseBuoy(t), all)
 	})
 }
 
