@@ -36,7 +36,7 @@ func TestBridge(t *testing.T) {
 		all = append(all, m)
 	}
 	lb1 := all[0]
-	lb1.until("both are members", "buoy status", "2 of 2 answer")
+	lb1.until("both are members", "buoy status", "2 of 2 up")
 	for _, m := range all {
 		if out := m.run("buoy setup --yes --bridge"); !strings.Contains(out, "It resets their other connections") {
 			t.Errorf("it does not say what the lines change for the others:\n%s", out)

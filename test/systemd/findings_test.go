@@ -41,7 +41,7 @@ func TestFindingsOfTheBridge(t *testing.T) {
 	each(s.machines, "sed -i /expect-proxy/d /etc/haproxy/haproxy.cfg; systemctl reload haproxy")
 	for _, m := range s.machines {
 		m.run("systemctl restart buoy buoy-bridge")
-		m.until("it is back", "buoy status", "3 of 3 answer")
+		m.until("it is back", "buoy status", "3 of 3 up")
 	}
 	for _, m := range s.machines {
 		m.follows(lb1.finds(view.HealthWarning, view.BridgeLines, m))

@@ -44,16 +44,16 @@ func (s *scene) joinsAgain() {
 	refused(`"` + join + `"`)
 	refused(`"sudo buoy setup --take-over"`)
 	lb3.run(join + " --yes") // it has the secret
-	lb3.until("all vote", "buoy status", "voters  3 of 3 answer")
+	lb3.until("all vote", "buoy status", "voters  3 of 3 up")
 
 	// Its files are those of a cluster that has never begun, because lb1 was faster.
 	lb3.run("buoy leave; buoy keygen >secret; cat secret >/etc/buoy/secret; systemctl restart buoy")
 	refused(`"` + join + `"`)
 	code := codePattern.FindString(lb2.types("sudo buoy invite"))
 	lb3.types(join, answer{question: codeQuestion, text: code, secret: true}, yes)
-	lb3.until("all vote", "buoy status", "voters  3 of 3 answer")
+	lb3.until("all vote", "buoy status", "voters  3 of 3 up")
 	lb3.run("systemctl stop buoy; buoy setup --yes") // it is a member still
-	lb3.until("all vote", "buoy status", "voters  3 of 3 answer")
+	lb3.until("all vote", "buoy status", "voters  3 of 3 up")
 	s.served("lb1")
 
 	// Somebody has typed a free address on lb3 instead of the code.
@@ -66,5 +66,5 @@ func (s *scene) joinsAgain() {
 	lb3.run(leave)
 	code = codePattern.FindString(lb2.types("sudo buoy invite"))
 	lb3.types(join, answer{question: codeQuestion, text: code, secret: true}, yes)
-	lb3.until("all vote", "buoy status", "voters  3 of 3 answer")
+	lb3.until("all vote", "buoy status", "voters  3 of 3 up")
 }

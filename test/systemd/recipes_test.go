@@ -52,7 +52,7 @@ func TestRecipes(t *testing.T) {
 	t.Log(lb2.start(lb2.ansible(string(secret)))()) // the last one: it waits for the cluster
 	holds(t, cloud, 1)
 	for _, m := range all {
-		m.until("it has formed a cluster with the others", "buoy status", "3 of 3 answer")
+		m.until("it has formed a cluster with the others", "buoy status", "3 of 3 up")
 		m.isUnprivileged()
 		m.keepsItsSecrets("/etc/buoy/secret", "/etc/buoy/do-token")
 	}

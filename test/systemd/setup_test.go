@@ -140,7 +140,7 @@ func (s *scene) installSite(m *machine) {
 func (s *scene) setUp() {
 	s.t.Helper()
 	answers := []answer{s.first, apiToken, {question: codeQuestion}, yes}
-	command, status, formed := "sudo buoy setup", "buoy status", "voters  3 of 3 answer"
+	command, status, formed := "sudo buoy setup", "buoy status", "voters  3 of 3 up"
 	if s.pair {
 		command, status, formed = command+" --pair", status+" --json", `"pair": true`
 	}

@@ -30,7 +30,7 @@ func TestWithUbuntusTools(t *testing.T) {
 	s.machines[0].run("sudo systemctl start haproxy")
 
 	for _, m := range s.machines {
-		m.upgrade("voters  3 of 3 answer")
+		m.upgrade("voters  3 of 3 up")
 	}
 	s.served("lb1", "lb2", "lb3")
 
