@@ -116,7 +116,8 @@ func TestHistoryReadingOfTwoHangs(t *testing.T) {
 			}
 			return errors.New(v.Summarize())
 		})
-		t.Logf("during the %s hang:\n%s", hang, strings.Join(slices.Compact(firstLines), "\n"))
+		firstLines = slices.Compact(firstLines)
+		t.Logf("during the %s hang:\n%s", hang, strings.Join(firstLines, "\n"))
 		for _, line := range firstLines {
 			if strings.Contains(line, "served by") || !strings.Contains(line, "HAProxy on "+holder.name+" hangs") {
 				t.Errorf("during the %s hang: %s", hang, line)
