@@ -28,6 +28,8 @@ const (
 type Recovery struct {
 	Backup string   // the path of a copy of the data directory
 	Former []string // name and address of each other former member
+	// LastEntry is when a leader has last written to the log of the former cluster. It is zero if the log is empty.
+	LastEntry time.Time
 }
 
 // Probe contacts the member id, whose last address in the log is address.
@@ -63,6 +65,10 @@ func Recover(ctx context.Context, d *Dir, address string, probe Probe, mayRecove
 	}
 	if err := mayRecover(state); err != nil {
 		return r, err
+	}
+	var last raft.Log
+	if index, err := d.Logs.LastIndex(); err == nil && d.Logs.GetLog(index, &last) == nil {
+		r.LastEntry = last.AppendedAt
 	}
 	r.Backup, err = d.createBackup(time.Now())
 	if err != nil {

@@ -52,7 +52,9 @@ func TestLossesAreInTheHistoryAfterRecover(t *testing.T) {
 			f := e.Fault
 			return f != nil && f.Member == s.holder.name && f.Health == view.HealthDegraded && f.Until != nil && isAbout(f.Until.Sub(f.At))
 		},
-		"the recovery": func(e view.Event) bool { return e.Fault != nil && strings.Contains(e.Fault.Fact, "recovered on "+survivor.name) },
+		"the recovery": func(e view.Event) bool {
+			return e.Fault != nil && strings.Contains(e.Fault.Fact, "recovered on "+survivor.name)
+		},
 		"the move": func(e view.Event) bool {
 			return e.Move != nil && e.Move.From == s.holder.name && isAbout(time.Duration(e.Move.StagesMS.Total)*time.Millisecond)
 		},
