@@ -17,8 +17,8 @@ import (
 var (
 	// errorContext matches the parts of a provider's error that say what buoy was doing, that differ from one request to the next,
 	// or that are about further addresses.
-	errorContext = regexp.MustCompile(`^(self-test for|claim|verify) \S+: (look up the holder: )?| self-test for .*|: context deadline exceeded$` +
-		`| \(request [^)]*\)|\S+:\d+->`)
+	errorContext = regexp.MustCompile(`^(self-test for|claim|verify) \S+: (look up the holder: )?| self-test for .*` +
+		`| \(request [^)]*\)|\S+:\d+->|(Get|Post) "http[^"]*": |dial tcp \S+:443: `)
 	// explainedAnswer matches the text of a cloudhttp.APIError that has a reason in buoy's words, and perhaps a remedy.
 	explainedAnswer = regexp.MustCompile(`(the API answers \d+)(?: [\w.]+)?(?: "(?:[^"\\]|\\.)*")?: ([^;]+).*`)
 )
@@ -30,7 +30,7 @@ func describeCloudError(text string) string {
 	if m := explainedAnswer.FindStringSubmatch(text); m != nil {
 		return fmt.Sprintf("%s (%s)", m[2], m[1])
 	}
-	return text
+	return strings.ReplaceAll(text, "context deadline exceeded", "no answer in time")
 }
 
 // cannotWriteFindings returns the warning that m cannot write to the cloud, and says so if no other member can either.
@@ -95,7 +95,8 @@ func (f Finding) repeatsCloudError(other Finding) bool {
 	cause := describeCloudError(f.Details)
 	if other.Code == Unheld && strings.Contains(other.Text, missingAtCloud) {
 		// Each provider says that an unknown address may belong to another account.
-		return strings.Contains(f.Details, other.Address.String()+":") && strings.Contains(cause, "belongs to another")
+		isSameAddress := f.Address == other.Address || strings.Contains(f.Details, other.Address.String()+":")
+		return isSameAddress && strings.Contains(cause, "belongs to another")
 	}
 	return f.Code == Unconfirmed && other.Code == CannotWrite && cause == describeCloudError(other.Details)
 }

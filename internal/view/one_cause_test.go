@@ -117,3 +117,45 @@ func TestHeadlineOfSpreadAddresses(t *testing.T) {
 		}
 	}
 }
+
+// TestRequestsWithoutAnAnswerAreOneNotice uses the texts of net/http, which name the URL and the server of each request.
+func TestRequestsWithoutAnAnswerAreOneNotice(t *testing.T) {
+	const noConnection = "self-test for 203.0.113.10: no connection to the API (check route, DNS, proxy and clock): "
+	for name, tc := range map[string]struct{ memberError, addressError, want string }{
+		"the API hangs": {
+			addressError: `claim 203.0.113.1#: look up the holder: Get "https://api.example/v2/reserved_ips/203.0.113.1#": context deadline exceeded`,
+			want:         "where 203.0.113.10 and 203.0.113.11 point: no answer in time.",
+		},
+		"the API closes the connection": {addressError: `Post "https://api.example/v1/floating_ips/#/actions/assign": EOF`, want: "point: EOF."},
+		"each member tries another server": {
+			memberError: noConnection + "dial tcp 198.51.100.#:443: connect: connection refused",
+			want:        "lb2 and lb3 cannot write to the cloud: no connection to the API (check route, DNS, proxy and clock): connect: connection refused.",
+		},
+		"the self-test of each address times out": {
+			memberError: noConnection + "context deadline exceeded " + noConnection + "context deadline exceeded",
+			want:        "proxy and clock): no answer in time.",
+		},
+	} {
+		s := healthy()
+		s.Addresses = append(s.Addresses, s.Addresses[0])
+		s.Addresses[1].IP = netip.MustParseAddr("203.0.113.11")
+		for i := range 2 {
+			s.Members[i+1].Report.ClaimFault = strings.ReplaceAll(tc.memberError, "#", fmt.Sprint(i))
+			s.Addresses[i].Error = strings.ReplaceAll(tc.addressError, "#", fmt.Sprint(i))
+		}
+		if s.Complete(); len(s.Notices()) != 1 || !strings.Contains(printNotices(s), tc.want) {
+			t.Errorf("%s: people read %s\nwant one notice with %q", name, printNotices(s), tc.want)
+		}
+	}
+}
+
+// TestReleasedElasticIPIsOneNotice: EC2's refusal names the allocation, and not the address.
+func TestReleasedElasticIPIsOneNotice(t *testing.T) {
+	s := healthy()
+	s.Addresses[0].State = view.AddressLost
+	s.Addresses[0].Error = `the API answers 400 InvalidAllocationID.NotFound "The allocation ID 'eipalloc-1' does not exist" (request 7): ` +
+		"the Elastic IP is gone: it was released, or belongs to another region or account"
+	if s.Complete(); len(s.Notices()) != 1 || len(s.Problems) != 2 {
+		t.Errorf("people read %s, and the JSON has %d entries", printNotices(s), len(s.Problems))
+	}
+}
