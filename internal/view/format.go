@@ -126,7 +126,7 @@ func (s Status) VotersText() string {
 	up, voters := s.countAnsweringVoters(), s.Raft.Voters
 	text := fmt.Sprintf("%d of %d up; ", up, voters)
 	switch {
-	case s.Raft.Leader == "": // The quorum may already be lost.
+	case s.Raft.Leader == "", up < s.Raft.Quorum: // The quorum may already be lost.
 		text += fmt.Sprintf("a quorum needs %d", s.Raft.Quorum)
 	case s.Raft.Tolerates > 0:
 		text += "the quorum survives " + FormatCount(s.Raft.Tolerates, "failure")
