@@ -102,6 +102,13 @@ func (s *Setup) becomeMember(ctx context.Context, m *machineFacts, p *plan) erro
 	if err != nil {
 		return err
 	}
+	if s.joinsOnlyIfNew && len(status.Members) > 0 {
+		p.action, m.status = actionStay, &status
+		s.printUnusedCode(m)
+		if err := s.forgetJoin(); err != nil {
+			return err
+		}
+	}
 	switch {
 	case p.action == actionAwait:
 		if s.awaitStatus(ctx, formTimeout, "waiting for the cluster", isCaughtUp) == nil {

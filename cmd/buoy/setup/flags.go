@@ -12,12 +12,14 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
+const adviceToLeave = `To join another cluster, first run "sudo buoy leave"`
+
 // printUnappliedFlags prints a notice for each flag that asks for something else than this machine has or will get. It compares
 // the flags with the resulting configuration, so one list covers each state of a machine. next is what setup is about to do.
 //
 // --yes and --print always apply, and --pair and --bridge either apply or fail. The notice for --no-token comes at the end of Run.
 func (s *Setup) printUnappliedFlags(ctx context.Context, m *machineFacts, next action) {
-	const restart, leave = `run "sudo systemctl restart buoy"`, `To join another cluster, first run "sudo buoy leave"`
+	const restart = `run "sudo systemctl restart buoy"`
 	c := m.config
 	name, _, _ := strings.Cut(s.Name, ".")
 	isListening := s.Listen == c.Node.Listen.Addr() || s.Listen == c.Node.Advertise.Addr()
@@ -39,8 +41,10 @@ func (s *Setup) printUnappliedFlags(ctx context.Context, m *machineFacts, next a
 		"the configuration does not use layer2. Change provider in %s on each balancer, and %s", s.Config, restart)
 	noticeIf(s.TokenFile != "" && s.explainUnusedToken(m) != "", "--token-file", "%s", s.explainUnusedToken(m))
 	noticeIf(s.Join != "" && next == actionStay && !m.hasMemberAt(s.Join), "--join",
-		"%s is already in cluster %s, which has no member at that address. %s", m.name, c.Cluster, leave)
-	noticeIf(s.CodeFile != "" && next == actionStay && !joins, "--code-file", "%s is already in cluster %s. %s", m.name, c.Cluster, leave)
+		"%s is already in cluster %s, which has no member at that address. %s", m.name, c.Cluster, adviceToLeave)
+	if s.CodeFile != "" && next == actionStay {
+		s.printUnusedCode(m)
+	}
 	noticeIf(s.CodeFile != "" && next != actionStay && !joins, "--code-file",
 		"the file is unreadable, or names no member. To join a cluster, add --join with the address of a member")
 	noticeIf(s.Replace && !joins, "--replace",
@@ -60,6 +64,13 @@ func (s *Setup) printUnapplied(flag, format string, args ...any) {
 func (s *Setup) printUnusedNoToken(m *machineFacts) {
 	if s.NoToken && !s.hasInvited && m.cloud.HasToken() {
 		s.printUnapplied("--no-token", `setup has printed no code. For a code without the token, run "sudo buoy invite --no-token"`)
+	}
+}
+
+// printUnusedCode prints the notice for --code-file on a member, unless the code is for the member's own cluster.
+func (s *Setup) printUnusedCode(m *machineFacts) {
+	if !m.hasMemberAt(s.Join) && !m.hasMemberAt(peernet.AddressIn(s.code)) {
+		s.printUnapplied("--code-file", "%s is already in cluster %s. %s", m.name, m.config.Cluster, adviceToLeave)
 	}
 }
 

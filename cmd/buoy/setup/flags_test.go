@@ -162,6 +162,30 @@ func TestFormerMemberJoinsWithACodeFile(t *testing.T) {
 	f.wantActions("daemon-reload", "enable --now buoy.service", "join "+member+", replace false")
 }
 
+// The member that issued the code may be down by now, or may have been replaced.
+func TestStoppedMemberDoesNotJoinAgainWithItsCode(t *testing.T) {
+	for inviter, notices := range map[string][]string{"10.114.0.3:7400": nil, "10.114.0.9:7400": {"--code-file"}} {
+		f := newConfiguredMachine(t)
+		f.write("code", "USED@"+inviter)
+		f.status = nil
+		s, shown := f.prepare(Options{Yes: true, CodeFile: f.path("code")}, "")
+		s.Machine.systemctl = func(ctx context.Context, args ...string) error {
+			if slices.Contains(args, "buoy.service") {
+				f.becomeMember(3)
+			}
+			return f.systemctl(ctx, args...)
+		}
+		if err := s.Run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		wantNotices(t, shown.String(), notices...)
+		f.wantActions("daemon-reload", "enable --now buoy.service")
+		if f.read(pendingFile) != "" {
+			t.Error("a join is still pending")
+		}
+	}
+}
+
 func TestGlobalFlags(t *testing.T) {
 	f := newFakeMember(t)
 	s, shown := f.prepare(Options{Yes: true}, "")

@@ -49,6 +49,9 @@ type Setup struct {
 	hasRepaired bool   // this run has made a repair
 	hasInvited  bool   // this run has printed a code
 	token       string // the API token that was typed in place of a code, or ""
+
+	// joinsOnlyIfNew says that Join comes from a code, which may be the one with which a stopped member joined long ago.
+	joinsOnlyIfNew bool
 }
 
 // errNothingChanged ends a run in which the operator has decided not to go on.
@@ -85,13 +88,16 @@ func (s *Setup) Run(ctx context.Context) error {
 
 // makePlan prompts for what is still unknown, and returns all changes that this machine needs.
 func (s *Setup) makePlan(ctx context.Context, m *machineFacts) (*plan, error) {
-	if member := peernet.AddressIn(s.code); s.Join == "" && m.config != nil && config.IsHostPort(member) {
+	member := peernet.AddressIn(s.code)
+	hasOnlyCode := s.Join == "" && m.config != nil && config.IsHostPort(member)
+	if hasOnlyCode {
 		s.Join = member // A machine that has left its cluster, or has stopped halfway, joins the member that the code names.
 	}
 	interrupted, err := s.resumeJoin(m)
 	if err != nil {
 		return nil, err
 	}
+	s.joinsOnlyIfNew = hasOnlyCode && !interrupted
 	if m.config != nil && !s.belongsToOtherCluster(ctx, m) {
 		return s.planWithExistingConfig(ctx, m)
 	}
