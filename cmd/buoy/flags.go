@@ -2,7 +2,9 @@ package main
 
 import (
 	"cmp"
-	"strings"
+	"os"
+	"path/filepath"
+	"regexp"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -32,23 +34,43 @@ func (g *globals) reportUnusedGlobals(cmd *cobra.Command) {
 		printNotApplied(cmd, "socket", "this command does not contact the daemon; leave the flag out")
 	case "setup", "run", "bridge", "doctor", "probe": // They use both flags.
 	case "reload", "invite", "test": // The daemon does the work, with its own file.
-		if cmd.Flags().Changed("config") && g.hasDaemonOtherConfig(cmd) {
+		if cmd.Flags().Changed("config") && (isPipe(g.config) || g.hasDaemonOtherConfig(cmd)) {
 			printNotApplied(cmd, "config", "the daemon uses the file that it was started with; make your changes there")
 		}
 	default: // The other commands read the configuration only to find the daemon's socket.
 		if g.explicitSocket() != "" {
 			printNotApplied(cmd, "config", "--socket or BUOY_SOCKET selects the daemon; give only one of them")
-		} else if _, err := textfile.Read(g.config, textfile.MaxConfig); err != nil {
+		} else if _, err := textfile.Read(g.config, textfile.MaxConfig); err != nil && !isPipe(g.config) {
 			printNotApplied(cmd, "config", err.Error()+"; the default socket is used, unless you name another with --socket")
 		}
 	}
 }
 
-// hasDaemonOtherConfig reports whether a daemon runs whose arguments and environment do not name the file of --config.
+// configSetting finds the last name of a configuration file in the environment and the arguments of a process.
+var configSetting = regexp.MustCompile(`(?s).*\x00(?:BUOY_CONFIG=|--config[=\x00])([^\x00]+)`)
+
+// hasDaemonOtherConfig reports whether a daemon is known to run with another file than that of --config.
 func (g *globals) hasDaemonOtherConfig(cmd *cobra.Command) bool {
-	pid, err := network.FindListener(cmd.Context(), cmp.Or(g.explicitSocket(), g.configuredSocket()))
-	names := proc.Of(pid).Read("cmdline") + proc.Of(pid).Read("environ") + config.DefaultPath
-	return err == nil && !strings.Contains(names, g.config)
+	pid, _ := network.FindListener(cmd.Context(), cmp.Or(g.explicitSocket(), g.configuredSocket()))
+	daemon, path := proc.Of(pid), config.DefaultPath
+	environment := daemon.Read("environ")
+	if found := configSetting.FindStringSubmatch("\x00" + environment + daemon.Read("cmdline")); found != nil {
+		path = found[1]
+	} else if environment == "" {
+		return false // No daemon runs, or this user may not read its environment.
+	}
+	if !filepath.IsAbs(path) {
+		path = string(daemon) + "/cwd/" + path
+	}
+	used, err := os.Stat(path)
+	named, _ := os.Stat(g.config)
+	return err == nil && !os.SameFile(used, named)
+}
+
+// isPipe reports whether path is a pipe, as with --config <(make-config). A pipe can be read only once.
+func isPipe(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode()&os.ModeNamedPipe != 0
 }
 
 // reportLostValues prints a notice for each flag in args whose value is empty, as it is if a shell variable is not set,
