@@ -9,6 +9,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -20,12 +21,7 @@ func newLeaveCommand(g *globals) *cobra.Command {
 refused if no other balancer can take over, or if the others would lose their quorum. The daemon
 keeps running, ready for "buoy join". For maintenance, use "buoy drain" instead.`,
 		Example: `  buoy leave && systemctl disable --now buoy`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := g.newClient()
-			before, err := fetchMemberStatus(cmd.Context(), client)
-			if err != nil {
-				return err
-			}
+		RunE: g.onMember(func(cmd *cobra.Command, _ []string, client *api.Local, before view.Status) error {
 			if err := checkMayLeave(cmd.Context(), client.Status); err != nil {
 				return err
 			}
@@ -44,7 +40,7 @@ keeps running, ready for "buoy join". For maintenance, use "buoy drain" instead.
 				return ""
 			})
 			return nil
-		},
+		}),
 	}
 }
 
@@ -59,17 +55,13 @@ member, but it still has the cluster's secret: replace the secret if you do not 
 		Example:           `  buoy remove lb3`,
 		Args:              exactArgs(1),
 		ValidArgsFunction: completeMembers(g, func(view.Member) bool { return true }),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client := g.newClient()
-			if _, err := fetchMemberStatus(cmd.Context(), client); err != nil {
-				return err
-			}
+		RunE: g.onMember(func(cmd *cobra.Command, args []string, client *api.Local, _ view.Status) error {
 			if _, err := client.Do(cmd.Context(), fsm.Request{Kind: fsm.RequestRemove, Member: args[0], Force: force}); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "%s is no longer a member\n", args[0])
 			return nil
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "remove it even if it is still up")
 	return cmd

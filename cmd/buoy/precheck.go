@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -16,14 +18,23 @@ import (
 // needs a moment to show the effect of the previous command, such as `buoy undrain`.
 const obstacleTimeout = 2 * time.Second
 
-// fetchMemberStatus returns the status, or an error if this node is new or has left its cluster. The daemon of such a
+// memberCommand is a command that only a member can run. before is the status at its start.
+type memberCommand func(cmd *cobra.Command, args []string, client *api.Local, before view.Status) error
+
+// onMember returns the RunE for run. It fails if this node is new or has left its cluster, because the daemon of such a
 // node would wait for a leader.
-func fetchMemberStatus(ctx context.Context, client *api.Local) (view.Status, error) {
-	s, err := client.Status(ctx)
-	if err == nil && len(s.Members) == 0 {
-		err = fmt.Errorf(`%s is not a member of a cluster: run this on a member, or see "buoy status" for how to join`, s.Self)
+func (g *globals) onMember(run memberCommand) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		client := g.newClient()
+		s, err := client.Status(cmd.Context())
+		if err != nil {
+			return err
+		}
+		if len(s.Members) == 0 {
+			return fmt.Errorf(`%s is not a member of a cluster: run this on a member, or see "buoy status" for how to join`, s.Self)
+		}
+		return run(cmd, args, client, s)
 	}
-	return s, err
 }
 
 // checkMayLeave returns an error if the status shows that this node cannot leave. The daemon would find that out only
