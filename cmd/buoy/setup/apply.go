@@ -44,7 +44,7 @@ func (s *Setup) applyPlan(ctx context.Context, m *machineFacts, p *plan) error {
 			return err
 		}
 	}
-	if err := s.startUnits(ctx, p); err != nil {
+	if err := s.startUnits(ctx, m, p); err != nil {
 		return err
 	}
 	anyStatus := func(view.Status) bool { return true }

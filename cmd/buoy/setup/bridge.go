@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/bridge"
-	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
@@ -89,11 +88,9 @@ func (s *Setup) offerBridgeLines(ctx context.Context, m *machineFacts) error {
 // offerBridgeAfterJoin offers the bridge's lines to a balancer that has just joined a cluster that uses the bridge. The machine is a
 // member whatever the answer is, so only an interruption is an error.
 func (s *Setup) offerBridgeAfterJoin(ctx context.Context, m *machineFacts, status view.Status) error {
-	c, err := config.Load(s.Config)
-	if err != nil || m.haproxy == nil || !status.BridgeInUse() || bridge.Check(c) != nil {
-		return err
+	if m.haproxy == nil || !status.BridgeInUse() || bridge.Check(m.config) != nil {
+		return nil //nolint:nilerr // A machine that cannot run the bridge gets no offer.
 	}
-	m.config = c
 	m.status = &status
 	s.printText("\nThis cluster uses the bridge.")
 	p, err := s.planBridge(ctx, m)

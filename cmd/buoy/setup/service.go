@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/buoy-lb/buoy/cmd/buoy/bridge"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/examples"
 	"github.com/buoy-lb/buoy/internal/atomicfile"
@@ -25,18 +26,18 @@ const (
 const bridgeUnit = "buoy-bridge.service"
 
 // startUnits enables and starts what the plan needs, and the daemon last.
-func (s *Setup) startUnits(ctx context.Context, p *plan) error {
+func (s *Setup) startUnits(ctx context.Context, m *machineFacts, p *plan) error {
 	for _, ip := range p.permanentIPs {
 		if err := s.enableUnit(ctx, hostcheck.AddressUnit(ip)); err != nil {
 			return err
 		}
 	}
-	if p.layer2 {
+	if m.config.Provider.Layer2 != nil {
 		if err := s.grantLayer2Rights(ctx); err != nil {
 			return err
 		}
 	}
-	if err := s.enableUnit(ctx, "buoy.service"); err != nil || !p.bridge {
+	if err := s.enableUnit(ctx, "buoy.service"); err != nil || bridge.Check(m.config) != nil {
 		return err
 	}
 	return s.startBridge(ctx)
