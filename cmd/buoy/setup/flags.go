@@ -25,7 +25,7 @@ func (s *Setup) printUnappliedFlags(ctx context.Context, m *machineFacts, next a
 	isListening := s.Listen == c.Node.Listen.Addr() || s.Listen == c.Node.Advertise.Addr()
 	hasSameIPs := slices.Equal(sortAddrs(s.IPs), sortAddrs(m.listFloatingIPs()))
 	joins := next == actionJoin || m.hasMemberAt(s.Join) || m.hasMemberAt(peernet.AddressIn(s.code))
-	isHolder := m.isMember() && slices.ContainsFunc(m.status.Addresses, func(a view.Address) bool { return a.Holder == m.name })
+	isHolder := m.isMember() && m.status.Holds(view.Member{ID: m.name})
 	noticeIf := func(isUnapplied bool, flag, format string, args ...any) {
 		if isUnapplied {
 			s.printUnapplied(flag, format, args...)

@@ -71,8 +71,7 @@ func (s *Setup) updateMember(ctx context.Context, m *machineFacts) error {
 
 // holdsWithoutLeader reports whether this node has an address, and has lost its leader for longer than an election takes.
 func holdsWithoutLeader(status view.Status) bool {
-	holds := slices.ContainsFunc(status.Addresses, func(a view.Address) bool { return a.Holder == status.Self })
-	return holds && status.Raft.Leader == "" && !status.Electing()
+	return status.Holds(view.Member{ID: status.Self}) && status.Raft.Leader == "" && !status.Electing()
 }
 
 // explainLostConfig returns an error that says how a running member gets its buoy.yaml back. setup does not write a new

@@ -81,10 +81,7 @@ The limits of a pair (details: /usr/share/doc/buoy/docs/pair.md):
 // planPairKey returns the text of the existing buoy.yaml with `pair: true`, and prints the change. It returns "" if the file has
 // that key already.
 func (s *Setup) planPairKey(m *machineFacts) (string, error) {
-	var members []view.Member
-	if m.status != nil {
-		members = m.status.Members
-	}
+	members := cmp.Or(m.status, &view.Status{}).Members
 	if err := refusePair(findPairObstacle(m.config, members)); err != nil {
 		return "", err
 	}

@@ -15,11 +15,8 @@ import (
 
 // offerToEnableUnits offers to enable the units that the next boot would not start.
 func (s *Setup) offerToEnableUnits(ctx context.Context, m *machineFacts) error {
-	haproxy := 0
-	if own, isMember := m.status.Own(); isMember {
-		haproxy = own.Process
-	}
-	units := hostcheck.Units{}.FindDisabled(ctx, m.config, haproxy)
+	own, _ := m.status.Own() // Without this member, HAProxy's process is 0, which means unknown.
+	units := hostcheck.Units{}.FindDisabled(ctx, m.config, own.Process)
 	if len(units) == 0 {
 		return errNothingChanged
 	}

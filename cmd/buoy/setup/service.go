@@ -28,7 +28,7 @@ const bridgeUnit = "buoy-bridge.service"
 // startUnits enables and starts what the plan needs, and the daemon last.
 func (s *Setup) startUnits(ctx context.Context, m *machineFacts, p *plan) error {
 	for _, ip := range p.permanentIPs {
-		if err := s.enableUnit(ctx, hostcheck.AddressUnit(ip)); err != nil {
+		if err := s.runOnUnit(ctx, "enable", "--now", hostcheck.AddressUnit(ip)); err != nil {
 			return err
 		}
 	}
@@ -37,7 +37,7 @@ func (s *Setup) startUnits(ctx context.Context, m *machineFacts, p *plan) error 
 			return err
 		}
 	}
-	if err := s.enableUnit(ctx, "buoy.service"); err != nil || bridge.Check(m.config) != nil {
+	if err := s.runOnUnit(ctx, "enable", "--now", "buoy.service"); err != nil || bridge.Check(m.config) != nil {
 		return err
 	}
 	return s.startBridge(ctx)
@@ -48,11 +48,6 @@ func (s *Setup) startBridge(ctx context.Context) error {
 	return errors.Join(
 		s.Machine.systemctl(ctx, "--quiet", "enable", bridgeUnit),
 		s.Machine.systemctl(ctx, "start", "--no-block", bridgeUnit))
-}
-
-// enableUnit starts a unit, now and at each boot.
-func (s *Setup) enableUnit(ctx context.Context, unit string) error {
-	return s.runOnUnit(ctx, "enable", "--now", unit)
 }
 
 // runOnUnit runs a systemctl command that starts a unit. The unit is the last argument.
