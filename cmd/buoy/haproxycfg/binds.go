@@ -91,8 +91,8 @@ func (b bind) acceptsAnonymousHTTP() bool {
 }
 
 // indexBinds adds the binds to the indexes that findBinds searches.
-func (f *file) indexBinds(binds []bind) {
-	for _, b := range binds {
+func (f *file) indexBinds() {
+	for _, b := range f.binds {
 		if b.firstPort < b.lastPort {
 			f.rangedBinds = append(f.rangedBinds, b)
 			continue

@@ -72,22 +72,18 @@ func excludeAddr(all []netip.Addr, one netip.Addr) []netip.Addr {
 // canBeCopied reports whether HAProxy on another machine could start with this file: no line needs a private address of this
 // machine.
 func (f *file) canBeCopied() bool {
-	return !slices.ContainsFunc(f.sections, func(s *section) bool {
-		return slices.ContainsFunc(s.binds, func(b bind) bool { return b.addr.IsPrivate() && !b.hasOption("transparent") })
-	})
+	return !slices.ContainsFunc(f.binds, func(b bind) bool { return b.addr.IsPrivate() && !b.hasOption("transparent") })
 }
 
 // findClientBinds returns the binds at which clients of the floating IPs arrive, including binds for statistics. A bind with
 // an unknown address, or with the private address, counts only if its section serves a site.
 func (f *file) findClientBinds(h Host) (found []bind) {
-	for _, s := range f.sections {
-		for _, b := range s.binds {
-			local := slices.Contains(h.LocalAddrs, b.addr)
-			certain := b.addr.IsUnspecified() || (local && b.addr != h.Private)
-			possible := local || !b.addr.IsValid()
-			if certain || (possible && f.hasSite(s)) {
-				found = append(found, b)
-			}
+	for _, b := range f.binds {
+		local := slices.Contains(h.LocalAddrs, b.addr)
+		certain := b.addr.IsUnspecified() || (local && b.addr != h.Private)
+		possible := local || !b.addr.IsValid()
+		if certain || (possible && f.hasSite(b.section)) {
+			found = append(found, b)
 		}
 	}
 	return found

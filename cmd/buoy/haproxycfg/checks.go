@@ -34,15 +34,13 @@ func (a listenAddress) checkFree() error {
 // checkBindAddresses returns an error if a line binds to an address that this machine does not have, so that HAProxy could
 // not reload. HAProxy may have started while the machine had the address, or while ip_nonlocal_bind was set.
 func (f *file) checkBindAddresses() error {
-	for _, s := range f.sections {
-		for _, b := range s.binds {
-			if !b.addr.IsValid() || b.firstPort == 0 || b.conditional || b.hasOption("transparent") {
-				continue
-			}
-			if err := tryBind(netip.AddrPortFrom(b.addr, uint16(b.firstPort)), false); errors.Is(err, unix.EADDRNOTAVAIL) {
-				return remedy.Add(fmt.Errorf("HAProxy cannot reload: line %d binds to %v, which this machine does not have now", b.index+1, b.addr),
-					"add the word transparent to that line, then try again")
-			}
+	for _, b := range f.binds {
+		if !b.addr.IsValid() || b.firstPort == 0 || b.conditional || b.hasOption("transparent") {
+			continue
+		}
+		if err := tryBind(netip.AddrPortFrom(b.addr, uint16(b.firstPort)), false); errors.Is(err, unix.EADDRNOTAVAIL) {
+			return remedy.Add(fmt.Errorf("HAProxy cannot reload: line %d binds to %v, which this machine does not have now", b.index+1, b.addr),
+				"add the word transparent to that line, then try again")
 		}
 	}
 	return nil
@@ -159,14 +157,12 @@ func (b bind) isSkipped() bool {
 // findOpenAddresses returns the addresses of the file where HAProxy listens now.
 func (r *Running) findOpenAddresses(ctx context.Context, f *file) (all []netip.AddrPort) {
 	seen := map[netip.AddrPort]bool{}
-	for _, s := range f.sections {
-		for _, b := range s.binds {
-			at := b.dialAddress()
-			if at.Addr().IsValid() && !seen[at] && acceptsConnections(ctx, at) {
-				all = append(all, at)
-			}
-			seen[at] = true
+	for _, b := range f.binds {
+		at := b.dialAddress()
+		if at.Addr().IsValid() && !seen[at] && acceptsConnections(ctx, at) {
+			all = append(all, at)
 		}
+		seen[at] = true
 	}
 	return all
 }

@@ -34,12 +34,10 @@ func (r *Running) Mentions(text string) bool {
 func (r *Running) ComparePorts(h Host, expected []uint16) (served, unbound []uint16) {
 	f := parseFile(r.content, r.env)
 	unbound = slices.Clone(expected)
-	for _, s := range f.sections {
-		for _, b := range s.binds {
-			unbound = slices.DeleteFunc(unbound, func(port uint16) bool {
-				return b.firstPort == 0 || (b.firstPort <= int(port) && int(port) <= b.lastPort)
-			})
-		}
+	for _, b := range f.binds {
+		unbound = slices.DeleteFunc(unbound, func(port uint16) bool {
+			return b.firstPort == 0 || (b.firstPort <= int(port) && int(port) <= b.lastPort)
+		})
 	}
 	served, _ = listPorts(f.findOpenSiteBinds(h))
 	return served, unbound

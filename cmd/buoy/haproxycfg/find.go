@@ -149,9 +149,7 @@ func newRunning(all []proc.Process) (*Running, error) {
 
 // hasVariableAddress reports whether an address of a bind line is in a variable.
 func (r *Running) hasVariableAddress() bool {
-	return slices.ContainsFunc(parseFile(r.content, nil).sections, func(s *section) bool {
-		return slices.ContainsFunc(s.binds, func(b bind) bool { return b.fromVariable })
-	})
+	return slices.ContainsFunc(parseFile(r.content, nil).binds, func(b bind) bool { return b.fromVariable })
 }
 
 // internalVariable matches the variables that HAProxy and systemd set for the process itself.

@@ -11,6 +11,7 @@ type file struct {
 	lines    []string // with their line ends
 	env      []string // HAProxy's environment
 	sections []*section
+	binds    []bind // of all sections, in the order of the file
 
 	// Files may have tens of thousands of sections. These indexes save a search through all sections for each section.
 	byName      map[sectionName]*section  // the first section of each kind and name
@@ -61,9 +62,10 @@ func parseFile(text string, env []string) *file {
 	for _, s := range f.sections {
 		if (s.kind == "frontend" || s.kind == "listen") && s.findLines("disabled") == nil {
 			s.binds = s.readBinds()
-			f.indexBinds(s.binds)
+			f.binds = append(f.binds, s.binds...)
 		}
 	}
+	f.indexBinds()
 	return f
 }
 
