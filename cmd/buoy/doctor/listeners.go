@@ -163,16 +163,11 @@ func (d *doctor) describeBalancer() string {
 // listenRemedy returns what to do if the load balancer does not listen at the address at. The remedy also mentions the
 // key ports, because the port may be one that only a health check uses.
 func (d *doctor) listenRemedy(at string) string {
-	remedy := bindRemedy(at)
+	remedy := fmt.Sprintf(`add "bind %s" to the frontend in haproxy.cfg, then: "systemctl reload haproxy"`, at)
 	if !d.checksHAProxy() {
 		remedy = "make it listen there too"
 	}
 	return remedy + "; or, if clients use other ports, set those in " + d.Path + ", such as ports: [80, 443]"
-}
-
-// bindRemedy returns the remedy that makes HAProxy listen at the address at.
-func bindRemedy(at string) string {
-	return fmt.Sprintf("add \"bind %s\" to the frontend in haproxy.cfg, then: \"systemctl reload haproxy\"", at)
 }
 
 // canConnect reports whether a TCP connection to address succeeds within a second.

@@ -100,16 +100,6 @@ func (f *file) lookupVariable(name string) string {
 	return "$" + name
 }
 
-// findSection returns the section with this name and one of the kinds, or nil.
-func (f *file) findSection(name string, kinds ...string) *section {
-	for _, kind := range kinds {
-		if s := f.byName[sectionName{kind, name}]; s != nil {
-			return s
-		}
-	}
-	return nil
-}
-
 // findLines returns the section's own lines that begin with these words. Inherited lines are left out.
 func (s *section) findLines(words ...string) (found []line) {
 	for _, l := range s.lines[1:] {
