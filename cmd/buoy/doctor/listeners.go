@@ -42,9 +42,7 @@ func (d *doctor) examineSitePorts() []Finding {
 		return nil // examineBridge or examineHAProxyConfig says why.
 	}
 	haproxy := in.HAProxy
-	plan := haproxy.Propose(haproxycfg.Host{
-		Private: d.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, CanOpenSocket: func(string) bool { return true },
-	})
+	plan := haproxy.Propose(in.HAProxyHost())
 	sites := plan.Ports
 	named := func(port uint16) bool { return slices.Contains(d.Config.Ports, port) }
 	switch {

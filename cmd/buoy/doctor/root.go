@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -9,7 +10,6 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
-	"github.com/buoy-lb/buoy/healthcheck"
 )
 
 // AsRoot is what the doctor finds out before it becomes the daemon's user, because only root can.
@@ -45,14 +45,5 @@ func ExamineAsRoot(ctx context.Context, cfg *config.Config) AsRoot {
 func findHAProxy(ctx context.Context, cfg *config.Config) *haproxycfg.Running {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	for _, c := range cfg.Checks {
-		if c.HAProxy == nil {
-			continue
-		}
-		pid, _ := healthcheck.QueryPID(ctx, c.HAProxy.Socket)
-		if haproxy, err := haproxycfg.FindByPID(pid); err == nil {
-			return haproxy
-		}
-	}
-	return nil
+	return cmp.Or(hostcheck.FindCheckedHAProxies(ctx, cfg)...)
 }

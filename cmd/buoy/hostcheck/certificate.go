@@ -116,7 +116,7 @@ func InspectCertificates(ctx context.Context, c *config.Config, named map[string
 		// This machine has no certificate that buoy can see.
 	case len(expired) == 0 && slices.ContainsFunc(listed, func(leaf *x509.Certificate) bool { return !hasExpired(leaf) }):
 		result.State = fsm.CertificateDoubtful // Without a connection, nothing shows which of the listed certificates clients get.
-	case len(shown) > 0, slices.ContainsFunc(findCheckedHAProxies(ctx, c), hasNoOthers):
+	case len(shown) > 0, slices.ContainsFunc(FindCheckedHAProxies(ctx, c), hasNoOthers):
 		result.State = fsm.CertificateExpired
 	default: // The expired certificates may belong to retired sites, next to sites whose names buoy does not know.
 		result.State = fsm.CertificateDoubtful
@@ -237,14 +237,14 @@ func collectServerNames(ctx context.Context, c *config.Config, named map[string]
 // keys.
 func FindSiteNames(ctx context.Context, c *config.Config, read bool) map[string]string {
 	names := map[string]string{}
-	for _, haproxy := range findCheckedHAProxies(ctx, c) {
+	for _, haproxy := range FindCheckedHAProxies(ctx, c) {
 		maps.Copy(names, haproxy.FindSiteNames(read))
 	}
 	return names
 }
 
-// findCheckedHAProxies returns the HAProxies that the health checks query, as far as their files can be read.
-func findCheckedHAProxies(ctx context.Context, c *config.Config) (all []*haproxycfg.Running) {
+// FindCheckedHAProxies returns the HAProxies that the health checks query, as far as their files can be read.
+func FindCheckedHAProxies(ctx context.Context, c *config.Config) (all []*haproxycfg.Running) {
 	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
 	for _, check := range c.Checks {

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
@@ -78,8 +77,8 @@ func StoppedBridge(member string) view.Finding {
 			remedy.Command("sudo systemctl start buoy-bridge"), remedy.Command("journalctl -u buoy-bridge"))
 }
 
-// haproxyHost returns this machine's addresses in the form that package haproxycfg takes.
-func (in Installation) haproxyHost() haproxycfg.Host {
+// HAProxyHost returns this machine's addresses in the form that package haproxycfg takes.
+func (in Installation) HAProxyHost() haproxycfg.Host {
 	return haproxycfg.Host{Private: in.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, CanOpenSocket: func(string) bool { return true }}
 }
 
@@ -114,7 +113,7 @@ func (in Installation) CompareWithCheck() []view.Finding {
 	if served, moved := in.findMovedPorts(monitor); moved {
 		fact := fmt.Sprintf("HAProxy on %s now serves clients at %s, but buoy.yaml has %s", name,
 			haproxycfg.DescribePorts(served, ", "), haproxycfg.DescribePorts(in.configuredPorts(monitor), ", "))
-		if omitted := haproxycfg.DescribeOmittedPorts(in.HAProxy.ListOmittedPorts(in.haproxyHost())); omitted != "" {
+		if omitted := haproxycfg.DescribeOmittedPorts(in.HAProxy.ListOmittedPorts(in.HAProxyHost())); omitted != "" {
 			fact += ". HAProxy has more ports, but " + omitted
 		}
 		advice := remedy.Advise("if that is intended, %s to update buoy.yaml; otherwise correct the bind lines in haproxy.cfg", adviceRunSetup)
@@ -139,7 +138,7 @@ func (in Installation) CompareWithCheck() []view.Finding {
 // configuredPorts returns the clients' ports of buoy.yaml, and the port of the monitor URL if the check fails there.
 func (in Installation) configuredPorts(monitor *url.URL) []uint16 {
 	ports := slices.Clone(in.Config.Ports)
-	if port := monitorPort(monitor); in.Cause == fsm.CauseDataPath && port > 0 && !slices.Contains(ports, port) {
+	if port := haproxycfg.MonitorPort(monitor); in.Cause == fsm.CauseDataPath && port > 0 && !slices.Contains(ports, port) {
 		ports = append(ports, port)
 	}
 	return ports
@@ -147,25 +146,10 @@ func (in Installation) configuredPorts(monitor *url.URL) []uint16 {
 
 // findMovedPorts returns the ports at which HAProxy serves clients, and whether they have replaced a port of buoy.yaml.
 func (in Installation) findMovedPorts(monitor *url.URL) (served []uint16, moved bool) {
-	served, unbound := in.HAProxy.ComparePorts(in.haproxyHost(), in.configuredPorts(monitor))
+	served, unbound := in.HAProxy.ComparePorts(in.HAProxyHost(), in.configuredPorts(monitor))
 	isNew := func(port uint16) bool { return !slices.Contains(in.Config.Ports, port) }
-	monitorGone := in.Cause == fsm.CauseDataPath && slices.Contains(unbound, monitorPort(monitor))
+	monitorGone := in.Cause == fsm.CauseDataPath && slices.Contains(unbound, haproxycfg.MonitorPort(monitor))
 	return served, len(served) > 0 && len(unbound) > 0 && (monitorGone || slices.ContainsFunc(served, isNew))
-}
-
-// monitorPort returns the port of a monitor URL, or 0 if the URL is empty.
-func monitorPort(monitor *url.URL) uint16 {
-	if port, err := strconv.ParseUint(monitor.Port(), 10, 16); err == nil {
-		return uint16(port)
-	}
-	switch monitor.Scheme {
-	case "http":
-		return 80
-	case "https":
-		return 443
-	default:
-		return 0
-	}
 }
 
 // PlanBridge returns what haproxy.cfg lacks for the bridge. It reports false if that cannot be known.
@@ -174,7 +158,7 @@ func (in Installation) PlanBridge() (haproxycfg.Plan, bool) {
 	if in.HAProxy == nil || in.LocalAddrs == nil || len(in.Balancers) == 0 || !network.IsOwn(private) {
 		return haproxycfg.Plan{}, false
 	}
-	return in.HAProxy.ProposeBridge(in.haproxyHost(), in.Balancers), true
+	return in.HAProxy.ProposeBridge(in.HAProxyHost(), in.Balancers), true
 }
 
 // CheckBridge returns the findings that follow from p, the result of PlanBridge. Lines that admit a former member are
