@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 )
 
@@ -147,9 +148,5 @@ func (b answerBody) findHolder() (machine int, locked, ok bool) {
 
 // hasActionEnded reports whether the status of an action is a final status at either cloud. An unknown status is not final.
 func hasActionEnded(status string) bool {
-	switch status {
-	case "completed", "errored", "done", "success", "error":
-		return true
-	}
-	return false
+	return slices.Contains([]string{"completed", "errored", "done", "success", "error"}, status)
 }

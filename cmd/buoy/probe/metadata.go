@@ -84,8 +84,7 @@ func (m *metadataClient) watchForChange(ctx context.Context, want bool, changed 
 		case holds != want:
 			sawOpposite = true
 		case sawOpposite:
-			now := time.Now()
-			changed.Store(&now)
+			changed.Store(new(time.Now()))
 			return
 		}
 		if clock.Sleep(ctx, metadataInterval) != nil {

@@ -273,7 +273,6 @@ func (m *Move) addResponses(responses []response, d *difference) {
 	}
 	m.LastOld, m.FirstNew = m.elapsedUntil(lastOld), m.elapsedUntil(firstNew)
 	if m.LastOld != nil && m.FirstNew != nil {
-		gap := max(*m.FirstNew-*m.LastOld, 0)
-		m.ServiceGap = &gap
+		m.ServiceGap = new(max(*m.FirstNew-*m.LastOld, 0))
 	}
 }

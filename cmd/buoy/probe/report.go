@@ -9,6 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // Report is what was measured. Times are in milliseconds since the POST began.
@@ -127,10 +129,7 @@ func (r *Report) summariseTimes() {
 // Print writes the report as text. entry writes text beside its label, and breaks it where a terminal's lines end.
 func (r *Report) Print(w io.Writer, entry func(w io.Writer, label, text string)) error {
 	entry(w, "", fmt.Sprintf("%s between %ss %d and %d, %s, buoy %s", r.IP, r.machineNoun, r.Between[0], r.Between[1], r.Begun.Format(time.RFC3339), r.Version))
-	moves := fmt.Sprintf("%d moves", len(r.Moves))
-	if len(r.Moves) == 1 {
-		moves = "1 move"
-	}
+	moves := view.FormatCount(len(r.Moves), "move")
 	entry(w, "", fmt.Sprintf("%s; the API was read every %s, address and action in turn, so their times are up to twice that late\n", moves, r.Poll))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "SINCE THE POST\tMIN\tP50\tMAX\tMOVES\t")

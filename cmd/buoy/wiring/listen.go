@@ -114,10 +114,7 @@ func findOwnAddrInSubnet(address string) (own netip.Addr) {
 	if err != nil {
 		return own
 	}
-	all, err := network.Addresses()
-	if err != nil {
-		return own
-	}
+	all, _ := network.Addresses() // An error leaves the list empty.
 	for _, prefix := range all {
 		switch {
 		case prefix.Addr() == wanted.Addr(): // The machine has this IPv6 address, but cannot use it yet.
