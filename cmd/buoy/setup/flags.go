@@ -12,7 +12,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-const adviceToLeave = `To join another cluster, first run "sudo buoy leave"`
+const alreadyMember = `%s is already in cluster %s. To join another cluster, first run "sudo buoy leave"`
 
 // printUnappliedFlags prints a notice for each flag that asks for something else than this machine has or will get. It compares
 // the flags with the resulting configuration, so one list covers each state of a machine. next is what setup is about to do.
@@ -22,6 +22,7 @@ func (s *Setup) printUnappliedFlags(ctx context.Context, m *machineFacts, next a
 	const restart = `run "sudo systemctl restart buoy"`
 	c := m.config
 	name, _, _ := strings.Cut(s.Name, ".")
+	isWitness := c.Node.Role == config.RoleWitness
 	isListening := s.Listen == c.Node.Listen.Addr() || s.Listen == c.Node.Advertise.Addr()
 	hasSameIPs := slices.Equal(sortAddrs(s.IPs), sortAddrs(m.listFloatingIPs()))
 	joins := next == actionJoin || m.hasMemberAt(s.Join) || m.hasMemberAt(peernet.AddressIn(s.code))
@@ -34,14 +35,14 @@ func (s *Setup) printUnappliedFlags(ctx context.Context, m *machineFacts, next a
 	noticeIf(name != "" && name != c.Node.ID, "--name",
 		`this machine is %s. To rename it, run "sudo buoy leave", stop buoy, delete %s, set node.id in %s, and join again`, c.Node.ID, c.Node.DataDir, s.Config)
 	noticeIf(s.Listen.IsValid() && !isListening, "--listen", "buoy listens at %s. Set node.listen in %s, and %s", c.Node.Listen, s.Config, restart)
-	noticeIf(len(s.IPs) > 0 && !hasSameIPs, "--ip",
+	noticeIf(len(s.IPs) > 0 && !hasSameIPs && isWitness, "--ip", "a witness gets the addresses from the balancers. Leave the flag out")
+	noticeIf(len(s.IPs) > 0 && !hasSameIPs && !isWitness, "--ip",
 		"the configuration has other addresses. Edit floating_ips in %s on each balancer, and restart buoy on one at a time", s.Config)
-	noticeIf(s.Witness && c.Node.Role != config.RoleWitness, "--witness", "this machine is a balancer. Set node.role to witness in %s, and %s", s.Config, restart)
+	noticeIf(s.Witness && !isWitness, "--witness", "this machine is a balancer. Set node.role to witness in %s, and %s", s.Config, restart)
 	noticeIf(s.Layer2 && c.Provider.Layer2 == nil, "--layer2",
 		"the configuration does not use layer2. Change provider in %s on each balancer, and %s", s.Config, restart)
 	noticeIf(s.TokenFile != "" && s.explainUnusedToken(m) != "", "--token-file", "%s", s.explainUnusedToken(m))
-	noticeIf(s.Join != "" && next == actionStay && !m.hasMemberAt(s.Join), "--join",
-		"%s is already in cluster %s, which has no member at that address. %s", m.name, c.Cluster, adviceToLeave)
+	noticeIf(s.Join != "" && next == actionStay && !m.hasMemberAt(s.Join), "--join", alreadyMember, m.name, c.Cluster)
 	if s.CodeFile != "" && next == actionStay {
 		s.printUnusedCode(m)
 	}
@@ -70,7 +71,7 @@ func (s *Setup) printUnusedNoToken(m *machineFacts) {
 // printUnusedCode prints the notice for --code-file on a member, unless the code is for the member's own cluster.
 func (s *Setup) printUnusedCode(m *machineFacts) {
 	if !m.hasMemberAt(s.Join) && !m.hasMemberAt(peernet.AddressIn(s.code)) {
-		s.printUnapplied("--code-file", "%s is already in cluster %s. %s", m.name, m.config.Cluster, adviceToLeave)
+		s.printUnapplied("--code-file", alreadyMember, m.name, m.config.Cluster)
 	}
 }
 

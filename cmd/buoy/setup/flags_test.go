@@ -155,6 +155,16 @@ func TestFlagsInOtherStates(t *testing.T) {
 	})
 }
 
+func TestNoticesClaimOnlyWhatIsKnown(t *testing.T) {
+	// A host name may well stand for a member.
+	newFakeMember(t).succeeds(Options{Join: "localhost:1"}, "", "--join was not applied: lb1 is already in cluster web. To join")
+
+	f := newFakeMachine(t)
+	f.shared = "cluster: web\n"
+	inviteTo(f, peernet.InviteMember{Name: "lb2"})
+	f.succeeds(Options{Yes: true, Witness: true, CodeFile: f.path("code"), IPs: shared}, "", "--ip was not applied: a witness gets the addresses")
+}
+
 func TestFormerMemberJoinsWithACodeFile(t *testing.T) {
 	f := newConfiguredMachine(t)
 	_, member := inviteTo(f)
