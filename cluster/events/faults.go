@@ -48,24 +48,11 @@ func (r *FaultRecord) Inquire(ctx context.Context, status func(context.Context) 
 		}
 		if s := status(ctx); s.Raft.Leader == "" {
 			r.mu.Lock()
-			r.inquired, r.missing = s.ListLeaderlessFaults(), listSilentVoters(s)
+			r.inquired, r.missing = s.ListLeaderlessFaults(), s.NameVotersMissingForQuorum()
 			r.mu.Unlock()
 		}
 		_ = clock.Sleep(ctx, inquiryInterval) // The loop ends with ctx.
 	}
-}
-
-// listSilentVoters returns the names of the voters that have not answered the node with the status s, unless the others are a quorum.
-func listSilentVoters(s view.Status) (names []string) {
-	for _, m := range s.Members {
-		if m.Voter && m.State == view.StateUnreachable {
-			names = append(names, m.ID)
-		}
-	}
-	if s.Raft.Voters-len(names) >= s.Raft.Quorum {
-		return nil
-	}
-	return names
 }
 
 // inquiryInterval spares the cloud's API.

@@ -34,6 +34,17 @@ func (s Status) listMissingVoters() []Member {
 	return slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return !m.Voter || m.State != StateUnreachable })
 }
 
+// NameVotersMissingForQuorum returns the names of the voters that do not answer this node, or nil if the others are a quorum.
+func (s Status) NameVotersMissingForQuorum() (names []string) {
+	if s.countAnsweringVoters() >= s.Raft.Quorum {
+		return nil
+	}
+	for _, m := range s.listMissingVoters() {
+		names = append(names, m.ID)
+	}
+	return names
+}
+
 // MayOthersHaveLeader reports whether the members that do not answer this node could have a quorum of their own. A member whose
 // daemon is known to have stopped does not count.
 func (s Status) MayOthersHaveLeader() bool {
@@ -71,17 +82,13 @@ func (s Status) noLeaderFinding() Finding {
 		return s.UnansweredFinding(standby.ID).withCode(NoLeader).WithDetails(standby.Silence)
 	}
 	f := NewFinding(NoLeader, "no leader has been elected yet").WithAdvice(adviceSeeLog)
-	if needed := s.Raft.Quorum - s.countAnsweringVoters(); needed > 0 {
-		var missing []string
-		for _, m := range s.listMissingVoters() {
-			missing = append(missing, m.ID)
-		}
+	if missing := s.NameVotersMissingForQuorum(); len(missing) > 0 {
 		verb := "do"
 		if len(missing) == 1 {
 			verb = "does"
 		}
 		fact := fmt.Sprintf("%s has no leader: %s %s not answer, so there is no quorum", s.Self, joinNames(missing, "and"), verb)
-		f = NewFinding(NoLeader, fact).WithAdvice(s.adviseOnNoLeader(missing, needed))
+		f = NewFinding(NoLeader, fact).WithAdvice(s.adviseOnNoLeader(missing))
 	}
 	return s.addLeaderlessOutlook(f)
 }
@@ -94,13 +101,13 @@ func (s Status) hasOnlyLostStandby() bool {
 	return s.Pair && s.HoldsAlone && standby.State == StateUnreachable && !standby.Refuses && own.Address == s.Node.Address
 }
 
-// adviseOnNoLeader returns what to do if a majority needs so many of the missing voters.
-func (s Status) adviseOnNoLeader(missing []string, needed int) remedy.Advice {
+// adviseOnNoLeader returns what to do if there is no quorum without the missing voters.
+func (s Status) adviseOnNoLeader(missing []string) remedy.Advice {
 	if s.seemsIsolated() {
 		return adviceRepairNetwork
 	}
 	which := joinNames(missing, "and")
-	if needed == 1 {
+	if needed := s.Raft.Quorum - s.countAnsweringVoters(); needed == 1 {
 		which = joinNames(missing, "or")
 	}
 	advice := remedy.Advise("bring back %s. If the machine is up, and no firewall blocks it, start buoy there: %s", which, commandStartBuoy)
