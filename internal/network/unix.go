@@ -16,14 +16,19 @@ func FindListener(ctx context.Context, socket string) (pid int, err error) {
 		return 0, err
 	}
 	defer conn.Close()
-	raw, err := conn.(*net.UnixConn).SyscallConn()
+	process, err := PeerCredentials(conn.(*net.UnixConn))
 	if err != nil {
 		return 0, err
 	}
-	var process *unix.Ucred
-	controlErr := raw.Control(func(fd uintptr) { process, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if err := errors.Join(controlErr, err); err != nil {
-		return 0, err
-	}
 	return int(process.Pid), nil
+}
+
+// PeerCredentials returns the process and the user at the other end of c.
+func PeerCredentials(c *net.UnixConn) (peer *unix.Ucred, err error) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	controlErr := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	return peer, errors.Join(controlErr, err)
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"net"
 	"os"
-	"syscall"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/network"
 )
 
 // userKey is the context key for the user ID of a client of the unix socket.
@@ -18,15 +18,8 @@ func withUser(ctx context.Context, c net.Conn) context.Context {
 	if !ok {
 		return ctx
 	}
-	raw, err := socket.SyscallConn()
+	peer, err := network.PeerCredentials(socket)
 	if err != nil {
-		return ctx
-	}
-	var peer *syscall.Ucred
-	controlErr := raw.Control(func(fd uintptr) {
-		peer, err = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
-	})
-	if controlErr != nil || err != nil {
 		return ctx
 	}
 	return context.WithValue(ctx, userKey{}, int(peer.Uid))
