@@ -44,7 +44,7 @@ func PeerHandler(p Peer, v Viewer, caller Caller) http.Handler {
 		return holderQuery{IP: q.IP, Instance: instance}, err
 	}))
 	// No member asks for a self-test any more, but the route is released.
-	post("/selftest", newActionHandler(selfTestTimeout, p.SelfTest))
+	post("/selftest", newHandler(selfTestTimeout, func(ctx context.Context) (empty, error) { return empty{}, p.SelfTest(ctx) }))
 	registerRequests(p.Do, 0, post)
 	return mux
 }

@@ -160,11 +160,6 @@ func newBodyHandler[T, R any](limit int64, timeout time.Duration, do func(contex
 	}
 }
 
-// newActionHandler is like newHandler, for requests without a result.
-func newActionHandler(timeout time.Duration, do func(context.Context) error) http.HandlerFunc {
-	return newHandler(timeout, func(ctx context.Context) (empty, error) { return empty{}, do(ctx) })
-}
-
 // newHandler returns a handler that answers with the result of do, or with its error. timeout bounds do.
 func newHandler[R any](timeout time.Duration, do func(context.Context) (R, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {

@@ -54,19 +54,11 @@ func preventSecondMove(r fsm.Request, err error) error {
 func callLeader(limit context.Context, local func() (string, error), remote func(leader *fsm.NotLeaderError) (string, error)) (string, error) {
 	for {
 		to, err := local()
-		if leader := findLeaderInError(err); leader != nil {
+		if leader, ok := errors.AsType[*fsm.NotLeaderError](err); ok && leader.Address != "" {
 			to, err = remote(leader)
 		}
 		if _, noLeader := errors.AsType[*fsm.NotLeaderError](err); !noLeader || clock.Sleep(limit, leaderRetryInterval) != nil {
 			return to, err
 		}
 	}
-}
-
-// findLeaderInError returns the leader that err redirects to, or nil if err names no leader.
-func findLeaderInError(err error) *fsm.NotLeaderError {
-	if leader, ok := errors.AsType[*fsm.NotLeaderError](err); ok && leader.Address != "" {
-		return leader
-	}
-	return nil
 }
