@@ -25,11 +25,13 @@ func TestOneErrorOfTheCloudIsOneNotice(t *testing.T) {
 		"all members": {"self-test for 203.0.113.10: " + revoked, revoked + "; get one", []int{0, 1, 2}, "buoy cannot write to the cloud: the token is wrong"},
 		"two members": {"claim 203.0.113.10: " + revoked, revoked + "; get one", []int{0, 2}, "lb1 and lb3 cannot write to the cloud: the token is wrong"},
 		"each address fails the self-test": {
-			"self-test for 203.0.113.10: " + revoked + " self-test for 203.0.113.11: the API answers 401 (requ…", "", []int{1, 2},
+			"self-test for 203.0.113.10: " + revoked + " self-test for 203.0.113.11: the API answers 401 (requ…", "",
+			[]int{1, 2},
 			"lb2 and lb3 cannot write to the cloud: the token is wrong, expired or revoked (the API answers 401).",
 		},
 		"an answer with a code": {
-			`the API answers 403 UnauthorizedOperation (request #): the instance's role lacks ec2:AssociateAddress`, "", []int{1, 2},
+			`the API answers 403 UnauthorizedOperation (request #): the instance's role lacks ec2:AssociateAddress`, "",
+			[]int{1, 2},
 			"lb2 and lb3 cannot write to the cloud: the instance's role lacks ec2:AssociateAddress (the API answers 403).",
 		},
 		"an answer that buoy cannot explain": {`the API answers 400 "no: never" (request #)`, "", []int{1, 2}, `cloud: the API answers 400 "no: never".`},
