@@ -35,7 +35,12 @@ func (l *loop) noteSigns(d placement.Decision, now time.Time) {
 		}
 		s, wasHolder := before[c.Member.ID]
 		s.inFaultSince = trackSince(s.inFaultSince, c.Report.Health == fsm.HealthFault, now)
-		s.failsSince = trackSince(s.failsSince, c.Report.Health == fsm.HealthFault || d.Verdicts[i].ClientsGetErrors(), estimateFaultStart(*c.Report, now))
+		isCheckFailing := c.Report.Health == fsm.HealthFault || d.Verdicts[i].Hang != nil
+		failureBegan := now
+		if isCheckFailing { // Only the first such report counts. Later reports may count the same time again in their Detect.
+			failureBegan = now.Add(-c.Report.Detect)
+		}
+		s.failsSince = trackSince(s.failsSince, isCheckFailing || d.Verdicts[i].ClientsGetErrors(), failureBegan)
 		if o := c.Report.Outside; o != nil && o.Suspicion.Count != s.suspicion {
 			s.suspicion = o.Suspicion.Count
 			if wasHolder && now.Sub(s.suspicionBeganAt) > suspicionLead {
@@ -49,15 +54,6 @@ func (l *loop) noteSigns(d placement.Decision, now time.Time) {
 		s.unreachedSince = trackSince(s.unreachedSince, seemsUnreached(d, c, d.Addresses[i]), began)
 		l.signs[c.Member.ID] = s
 	}
-}
-
-// estimateFaultStart returns when the fault began that the report r shows for the first time now. Later reports may count the same
-// time again in their Detect.
-func estimateFaultStart(r fsm.Report, now time.Time) time.Time {
-	if r.Health != fsm.HealthFault {
-		return now
-	}
-	return now.Add(-r.Detect)
 }
 
 // trackSince returns since when a condition holds. since is the previous result, and began counts if the condition is new.

@@ -115,3 +115,10 @@ func (s *site) follower() *machine {
 	}
 	return s.lb(3)
 }
+
+func TestTotalCoversTheWaitForASecondHang(t *testing.T) {
+	inSite(t, threeEqual, func(s *site) {
+		hangAgain(0)(s)
+		s.wantRecordedTotal(time.Now(), time.Second)
+	})
+}
