@@ -141,6 +141,7 @@ var situations = []situation{
 		s.run(settle)
 		return s.lb(1)
 	}},
+	{"recovered", "The holder and lb3 lose their power, and the operator recovers the cluster on lb2.", threeRanked, recoverOnStandby},
 	{"bridge-just-begun", "HAProxy on the holder has just been killed, and its bridge has begun to serve.", bridged, func(s *site) *machine {
 		stopHAProxy(s.lb(1))
 		s.run(2 * step)

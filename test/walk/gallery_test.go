@@ -1,7 +1,6 @@
 package walk
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -30,8 +29,7 @@ func TestGallery(t *testing.T) {
 			var got string
 			inSite(t, each.shape, func(s *site) {
 				for _, m := range s.machines[:len(s.priorities)] {
-					d := m.daemon
-					go m.record.Inquire(s.t.Context(), func(context.Context) view.Status { return m.completeOwnView(d.Status()) })
+					m.inquire()
 				}
 				got = "# " + each.story + "\n" + each.play(s).printAll()
 			})
