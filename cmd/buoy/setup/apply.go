@@ -102,6 +102,9 @@ func (s *Setup) becomeMember(ctx context.Context, m *machineFacts, p *plan) erro
 	if err != nil {
 		return err
 	}
+	if s.TakeOver && p.action != actionJoin && len(status.Members) > 0 && !status.Holds(view.Member{ID: m.name}) {
+		s.printUnapplied("--take-over", notANewCluster) // The daemon was only stopped.
+	}
 	if s.joinsOnlyIfNew && len(status.Members) > 0 {
 		p.action, m.status = actionStay, &status
 		s.printUnusedCode(m)

@@ -14,6 +14,8 @@ import (
 
 const alreadyMember = `%s is already in cluster %s. To join another cluster, first run "sudo buoy leave"`
 
+const notANewCluster = `it only applies to a new cluster. To move the address within this cluster, run "sudo buoy transfer NAME"`
+
 // printUnappliedFlags prints a notice for each flag that asks for something else than this machine has or will get. It compares
 // the flags with the resulting configuration, so one list covers each state of a machine. next is what setup is about to do.
 //
@@ -50,8 +52,7 @@ func (s *Setup) printUnappliedFlags(ctx context.Context, m *machineFacts, next a
 		"the file is unreadable, or names no member. To join a cluster, add --join with the address of a member")
 	noticeIf(s.Replace && !joins, "--replace",
 		`this machine is not joining a cluster. Use it with --join or --code-file on the new machine, or run "sudo buoy remove NAME"`)
-	noticeIf(s.TakeOver && !isHolder && (next == actionJoin || next == actionStay), "--take-over",
-		`it only applies to a new cluster. To move the address within this cluster, run "sudo buoy transfer NAME"`)
+	noticeIf(s.TakeOver && !isHolder && (next == actionJoin || next == actionStay), "--take-over", notANewCluster)
 	noticeIf(s.Config != config.DefaultPath && !s.Machine.unitMentions(ctx, s.Config), "--config",
 		`setup uses that file, but buoy.service does not. Copy it to %s, or set BUOY_CONFIG with "sudo systemctl edit buoy"`, config.DefaultPath)
 }

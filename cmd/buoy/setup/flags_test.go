@@ -196,6 +196,23 @@ func TestStoppedMemberDoesNotJoinAgainWithItsCode(t *testing.T) {
 	}
 }
 
+func TestStoppedMemberDoesNotTakeOver(t *testing.T) {
+	f := newConfiguredMachine(t)
+	f.status = nil
+	s, shown := f.prepare(Options{Yes: true, TakeOver: true}, "")
+	s.Machine.systemctl = func(ctx context.Context, args ...string) error {
+		if slices.Contains(args, "buoy.service") {
+			f.becomeMember(3)
+			f.status.Addresses[0].Holder = "lb2"
+		}
+		return f.systemctl(ctx, args...)
+	}
+	if err := s.Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	wantNotices(t, shown.String(), "--take-over")
+}
+
 func TestGlobalFlags(t *testing.T) {
 	f := newFakeMember(t)
 	s, shown := f.prepare(Options{Yes: true}, "")

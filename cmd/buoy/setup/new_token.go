@@ -82,7 +82,7 @@ func (s *Setup) installToken(ctx context.Context, m *machineFacts, token peernet
 	}
 	s.printText("  buoy now uses the new token in %s", token.Path)
 	if m.isMember() && len(m.status.Members) > 1 {
-		s.printText(`Each balancer has its own copy, so replace it on all of them. Only a failover proves that a token can move the address. To test it, run "sudo buoy transfer".`)
+		s.printText(`Each balancer has its own copy, so replace it on all of them. Only a move proves that a token can move the address. To test it, run "sudo buoy transfer".`)
 	}
 	return nil
 }
