@@ -98,6 +98,8 @@ func (m Member) ChecksText() string {
 func (c Check) describeState() string {
 	text := c.Name + " ok"
 	switch e, isExplained := explanations[c.Cause]; {
+	case !c.OK && c.Output == "" && c.Cause == "" && c.Weight == 0:
+		text = c.Name + ": no result yet"
 	case !c.OK && isExplained:
 		text = c.Name + ": " + e.short
 	case !c.OK:

@@ -189,8 +189,9 @@ func (s Status) SeenFrom(own Status) Status {
 			s.Warn(f)
 		}
 	}
-	// The leader may not know yet that this node has been restarted.
-	if m, _ := own.Own(); m.CatchingUp {
+	// The leader may not know yet that this node has been restarted, or that it is back.
+	selfThere, _ := s.Own()
+	if m, _ := own.Own(); m.CatchingUp || selfThere.State == StateUnreachable {
 		for i := range s.Members {
 			s.Members[i].CatchingUp = s.Members[i].CatchingUp || s.Members[i].ID == own.Self
 		}
