@@ -87,16 +87,20 @@ func (s Status) unconfirmedFinding(addr Address) Finding {
 // missingAtCloud is part of the finding about an address that was deleted.
 const missingAtCloud = "does not exist at the cloud"
 
-// repeatsCloudError reports whether f is about an error of the cloud whose cause the finding other already names.
+// repeatsCloudError reports whether f is about an error of the cloud whose cause the finding other already names. The leader
+// calls it for each pair of findings at each step, so it uses no regular expression.
 func (f Finding) repeatsCloudError(other Finding) bool {
 	if f.Code != Unconfirmed && f.Code != CannotWrite {
 		return false
 	}
-	cause := describeCloudError(f.Details)
 	if other.Code == Unheld && strings.Contains(other.Text, missingAtCloud) {
 		// Each provider says that an unknown address may belong to another account.
 		isSameAddress := f.Address == other.Address || strings.Contains(f.Details, other.Address.String()+":")
-		return isSameAddress && strings.Contains(cause, "belongs to another")
+		return isSameAddress && strings.Contains(f.Text, "belongs to another")
 	}
-	return f.Code == Unconfirmed && other.Code == CannotWrite && cause == describeCloudError(other.Details)
+	if f.Code != Unconfirmed || other.Code != CannotWrite {
+		return false
+	}
+	_, cause, _ := strings.Cut(f.Fact(), " points: ")
+	return strings.Contains(other.Text, ": "+cause)
 }
