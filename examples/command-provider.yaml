@@ -12,7 +12,7 @@ provider:
     # Exit status 0 of claim means: accepted. The whole contract is in docs/command.md.
     claim: [/usr/local/bin/assign-ip, "{ip}", "{instance}"]
     # Prints the instance that holds the address. Without it, buoy cannot see that something
-    # else has moved it, and shows the address as unverified.
+    # else has moved it, and shows the address as not confirmed.
     holder: [/usr/local/bin/show-ip-holder, "{ip}"]
     instance: lb1                   # this node's name for the cloud; default: node.id
     timeout: 10s                    # 100ms..1m
