@@ -131,13 +131,13 @@ func (s *lossScene) watchStatus(round int, isDone func() bool) {
 	}
 }
 
-// readFaults returns the faults in the history that have begun after since.
+// readFaults returns the incidents in the history that have begun after since.
 func (m *machine) readFaults(since time.Time) (faults []view.Fault) {
 	m.t.Helper()
 	var all []view.Event
 	m.must(json.Unmarshal([]byte(m.run("buoy history --faults --json")), &all))
 	for _, e := range all {
-		if e.Fault != nil && e.At.After(since) {
+		if e.Fault != nil && e.Fault.PartOf == nil && e.At.After(since) {
 			faults = append(faults, *e.Fault)
 		}
 	}
