@@ -37,7 +37,7 @@ func (l *loop) noteSigns(d placement.Decision, now time.Time) {
 		s.inFaultSince = trackSince(s.inFaultSince, c.Report.Health == fsm.HealthFault, now)
 		isCheckFailing := c.Report.Health == fsm.HealthFault || d.Verdicts[i].Hang != nil
 		failureBegan := now
-		if isCheckFailing { // Only the first such report counts. Later reports may count the same time again in their Detect.
+		if isCheckFailing { // trackSince uses only the first failing report, because later ones may count the same time again.
 			failureBegan = now.Add(-c.Report.Detect)
 		}
 		s.failsSince = trackSince(s.failsSince, isCheckFailing || d.Verdicts[i].ClientsGetErrors(), failureBegan)

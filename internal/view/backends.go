@@ -32,7 +32,8 @@ func (s *Status) AddVerdicts(verdicts []placement.Verdict) {
 	}
 }
 
-// showHang shows that the check hang of m fails. While the address waits, the decision treats that check as passing.
+// showHang marks the check that has timed out as failing in the status. The report of m has that check as passing, because the
+// decision treats it so while the address waits.
 func (m *Member) showHang(hang fsm.Check) {
 	if i := slices.IndexFunc(m.Checks, func(c Check) bool { return c.Name == hang.Name }); i >= 0 {
 		m.Checks[i].OK, m.Checks[i].Cause = false, hang.Cause

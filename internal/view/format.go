@@ -146,7 +146,7 @@ func (s Status) VotersText() string {
 	return text
 }
 
-// usualReason matches the start of a Successor's Reason. Its second group is a reason that follows from the table of members.
+// usualReason matches the priority at the start of a Successor's Reason, and any words after it that only repeat the table of members.
 var usualReason = regexp.MustCompile(`^(priority \d+)(, the [^.]*(?:\.\S[^.]*)*)?`)
 
 // NextText returns which member would take over. It says why only if the priorities do not explain that.
@@ -249,7 +249,7 @@ func (s Status) VerifiedText(ip Address) string {
 
 // DescribeHeldSince returns since when the holder has had ip, after a comma. It is "" if that is not known.
 func (s Status) DescribeHeldSince(ip Address) string {
-	if ip.Since == nil || (s.OnOwnNetwork() && s.Raft.Leader == "") { // There, a member gives up the address when it stops leading.
+	if ip.Since == nil || (s.OnOwnNetwork() && s.Raft.Leader == "") { // With layer2, only a leader has the address.
 		return ""
 	}
 	return ", held since " + formatTimeOfDay(s.Time, *ip.Since)

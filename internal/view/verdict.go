@@ -35,7 +35,7 @@ func (s Status) JudgeClients() (verdict, place string) {
 		case worst.IsUncertain:
 			return verdictUncertain, place
 		case worst.Code == NoServer && (worst.Repair == RepairStartHAProxy || worst.Repair == RepairRestartHAProxy):
-			return verdictNotServed, place // They do not even get errors.
+			return verdictNotServed, place // HAProxy is down or hangs, so clients get no answer at all.
 		}
 		return cmp.Or(worst.Code.Meaning().Verdict, verdictUncertain), place
 	}

@@ -117,7 +117,8 @@ func (s Status) dampedFinding(m Member) Finding {
 	return f
 }
 
-// describeEndOfDamping returns when no member is damped any more. One time for all lets people see one finding.
+// describeEndOfDamping returns when no member is damped any more. All damped members get the same time, so that their
+// findings are shown as one.
 func (s Status) describeEndOfDamping() string {
 	damped := slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return !m.Damped })
 	last := slices.MaxFunc(damped, func(a, b Member) int { return a.DampedUntil.Compare(b.DampedUntil) })
