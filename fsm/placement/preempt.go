@@ -47,7 +47,7 @@ func (r takeover) delayedBy(delay wait) takeover {
 }
 
 // evaluateTakeover decides whether, when and why standby may take addr from its holder, which is eligible. If the standby would
-// serve clients that the holder fails, the rules in rescue.go apply. Otherwise the move would be a preemption, which requires
+// serve clients that the holder fails, evaluateRescue decides. Otherwise the move would be a preemption, which requires
 // that the standby outranks the holder and has no known problem.
 func (p *placer) evaluateTakeover(addr Address, holder, standby Candidate) takeover {
 	if result, helps := p.evaluateRescue(addr, holder, standby); helps {
