@@ -147,8 +147,7 @@ func TestE2EBackendsOneTrial(t *testing.T) {
 				w.WriteHeader(http.StatusInternalServerError)
 			}
 		})
-		// The old listener can outlive Stop for a moment: a process that a parallel test is starting has a copy of it until exec.
-		testutil.Eventually(t, "the server of "+n.Name+" listens again", n.Server.Start)
+		s.must(n.Server.Start(t.Context()))
 		s.reload(n.Name, `check inter 300ms`, "check inter 8s rise 1 observe layer7 error-limit 1 on-error mark-down")
 	}
 	s.formAndStartClients("app", "api")

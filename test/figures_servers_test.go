@@ -43,7 +43,7 @@ func newCheckedSites(t *testing.T) *checkedSites {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 		})
-		testutil.Eventually(t, "the server of "+n.Name+" listens again", n.Server.Start) // The old listener may linger briefly.
+		s.must(n.Server.Start(t.Context()))
 		s.writeMap(n.Name, "/ app\n/app app\n")
 		s.reload(n.Name, `check inter 300ms`, "check\n  option httpchk")
 	}

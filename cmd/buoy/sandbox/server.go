@@ -3,7 +3,9 @@ package sandbox
 import (
 	"context"
 	"io"
+	"net"
 	"net/http"
+	"syscall"
 	"time"
 )
 
@@ -13,7 +15,8 @@ type Server struct {
 	// Handler answers the requests from the next Start on.
 	Handler http.Handler
 
-	http *http.Server // nil while it is stopped
+	http     *http.Server // nil while it is stopped
+	listener *net.TCPListener
 }
 
 // NewServer starts a server that answers every request with status 200. Close stops it.
@@ -36,15 +39,21 @@ func (s *Server) Start(ctx context.Context) error {
 		return err
 	}
 	server := &http.Server{Handler: s.Handler, ReadHeaderTimeout: time.Second}
-	s.Address, s.http = l.Addr().String(), server
+	s.Address, s.http, s.listener = l.Addr().String(), server, l.(*net.TCPListener)
 	go func() { _ = server.Serve(l) }() // Serve returns when Stop closes the server.
 	return nil
 }
 
 // Stop closes the server's port and its connections.
 func (s *Server) Stop() {
-	if s.http != nil {
-		_ = s.http.Close()
-		s.http = nil
+	if s.http == nil {
+		return
 	}
+	// Closing the server does not always free the port: Serve may not have begun yet, and a child process that is being started
+	// holds a copy of the socket until it calls exec. On Linux, shutting the socket down stops all copies from listening.
+	if socket, err := s.listener.SyscallConn(); err == nil {
+		_ = socket.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
+	}
+	_ = s.http.Close()
+	s.http, s.listener = nil, nil
 }
