@@ -31,6 +31,7 @@ var releasedLinks = []string{
 	"from-keepalived.md#on-your-own-network",
 	"hetzner.md",
 	"hooks.md",
+	"https.md",
 	"layer2.md",
 	"membership.md#after-the-majority-was-lost",
 	"membership.md#upgrading",

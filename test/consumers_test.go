@@ -23,6 +23,7 @@ import (
 var scriptsFor = map[string][]string{
 	"a58a723a": {"nagios", "status", "moves", "first-cause", "outage-entries"},
 	"3d78780b": {"nagios", "status", "moves", "served-by", "outage-spans"},
+	"6b61ff2a": {"nagios", "status", "moves", "first-cause", "outage-entries", "served-by", "outage-spans"},
 }
 
 // conclusions holds what each script prints in one situation. A script that it does not name is not run there.

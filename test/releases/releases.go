@@ -13,11 +13,11 @@ import (
 )
 
 // Newest is the release that users run, and the only one that may share a cluster with this build.
-const Newest = "3d78780b"
+const Newest = "6b61ff2a"
 
 // Recent has the releases whose exported Go names must keep working, the oldest first. .ci/apidiff reads this line and the
 // one of Newest.
-var Recent = []string{"a58a723a", Newest}
+var Recent = []string{"a58a723a", "3d78780b", Newest}
 
 // All has the commit of each release, the oldest first. Tests fail until a new entry has its data directory in
 // cluster/datadir/testdata.

@@ -165,7 +165,7 @@ func TestHistoryCertificatesMoveNothing(t *testing.T) {
 	s.awaitGreen()
 }
 
-// TestHistoryCertificatesBesideThePreviousRelease: lb1 runs the previous release, which reports nothing about its certificates.
+// TestHistoryCertificatesBesideThePreviousRelease: lb1 runs the previous release. Each release understands the other's reports.
 func TestHistoryCertificatesBesideThePreviousRelease(t *testing.T) {
 	s, _ := onDigitalOcean(t, time.Second)
 	s.setUpHTTPS()
@@ -184,7 +184,7 @@ func TestHistoryCertificatesBesideThePreviousRelease(t *testing.T) {
 	lb3.run("sed -i '/^priority: 110/d' /etc/buoy/buoy.yaml; buoy reload")
 	s.wantHolderAndMoves("lb2", 2)
 
-	// All certificates have expired, although lb1 does not say so.
+	// All certificates have expired, so a move would not help.
 	lb1.writeCertificate("www", time.Now().Add(-day))
 	lb1.run("systemctl start haproxy")
 	lb2.installCertificate("www", time.Now().Add(-day))

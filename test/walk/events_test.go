@@ -79,13 +79,11 @@ func operator(kind fsm.RequestKind) func(*walk, *machine) {
 	}
 }
 
-// slowDown makes the disks of the machines slow. It does nothing beside the previous release, which would then elect no leader.
+// slowDown makes the disks of the machines slow.
 func (w *walk) slowDown(machines ...*machine) {
 	fsyncTime := pick(w.random, []time.Duration{30 * time.Millisecond, 100 * time.Millisecond, 250 * time.Millisecond})
-	if len(w.previous) == 0 {
-		w.logf("an fsync takes %v", fsyncTime)
-		setFsyncTime(fsyncTime, machines...)
-	}
+	w.logf("an fsync takes %v", fsyncTime)
+	setFsyncTime(fsyncTime, machines...)
 }
 
 func (w *walk) elect(m *machine) {

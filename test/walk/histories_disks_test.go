@@ -16,7 +16,7 @@ const (
 
 var manyLayouts = onShapes(threeRanked, threeEqual, twoAndWitness, fiveEqual, rankedPair, threeRanked.withProvider(layer2))
 
-// slowDisks are the histories in which writes to the disks take long. The previous release would not get through them.
+// slowDisks are the histories in which writes to the disks take long.
 var slowDisks = []history{
 	{"a power cut on slow disks", manyLayouts, func(s *site) {
 		s.slowDownAndWait(slowFsync, s.machines...)

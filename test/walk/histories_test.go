@@ -31,7 +31,7 @@ func onAllClouds(base shape) []shape {
 // onShapes returns its arguments as a list, for a history that runs on exactly these shapes.
 func onShapes(shapes ...shape) []shape { return shapes }
 
-// allHistories returns the histories that members of the previous release can play too.
+// allHistories returns the histories that are played beside the previous release too.
 func allHistories() []history {
 	return slices.Concat(lostKnowledge, guards, waits, repeatedFaults, transfers, orders, controls)
 }

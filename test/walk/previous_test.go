@@ -100,7 +100,7 @@ func compareReleases(t *testing.T, h history, n uint64) {
 
 func runWithPrevious(t *testing.T) {
 	overlay, err := variant.OverlayPrevious(t.Context(), "../..", t.TempDir(), variant.Embedding{
-		Below: "test/walk/previous", Theirs: []string{"cluster", "fsm", "internal/view"}, Ours: "test/walk/daemon",
+		Below: "test/walk/previous", Theirs: []string{"cluster", "fsm", "internal/diskspeed", "internal/view"}, Ours: "test/walk/daemon",
 		Add: map[string]string{"test/walk/register_test.go": registerPrevious},
 	})
 	if err != nil {
