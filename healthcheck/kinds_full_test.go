@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestHiddenProcesses repeats itself as a user for whom /proc hides the processes of others.
@@ -17,9 +19,7 @@ func TestHiddenProcesses(t *testing.T) {
 		checkHidden(t, file)
 		return
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("only root can hide processes")
-	}
+	testutil.Require(t, testutil.MakeNamespaces, testutil.GiveFilesAway, testutil.SwitchUsers)
 	cmd := sleeper(t, "bhidden")
 	dir, err := os.MkdirTemp("/tmp", "buoy-hidden-") // t.TempDir is closed to others
 	if err != nil {

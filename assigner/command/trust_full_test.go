@@ -10,13 +10,12 @@ import (
 	"testing"
 
 	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestRootRunsOnlyItsOwn: an untrusted program is refused by New, and again right before it runs.
 func TestRootRunsOnlyItsOwn(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can be lured; TestOthersMayRunAnything covers everybody else")
-	}
+	testutil.Require(t, testutil.GiveFilesAway)
 	for name, c := range map[string]struct {
 		spoil func(dir, program string) error
 		wrong string

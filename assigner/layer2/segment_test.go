@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 	switch {
 	case os.Getenv(nodeVar) != "":
 		os.Exit(node())
-	case os.Geteuid() != 0 || os.Getenv(insideVar) != "":
+	case testutil.CheckPrivileges(testutil.MakeNetworks) != nil || os.Getenv(insideVar) != "":
 		goleak.VerifyTestMain(m)
 	default:
 		os.Exit(runInside())
@@ -76,9 +76,7 @@ type host struct {
 // 192.0.2.n+10 and 2001:db8::n+10 (in hexadecimal), counted from 1.
 func newSegment(t *testing.T, names ...string) []*host {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: it makes network namespaces")
-	}
+	testutil.Require(t, testutil.MakeNetworks)
 	bridge := newHost(t, "bridge")
 	off := false
 	must(t, bridge.nl.LinkAdd(&netlink.Bridge{LinkAttrs: linkAttrs("br0"), MulticastSnooping: &off}))

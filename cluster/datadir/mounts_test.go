@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // withMounts runs the test again in a process with a mount namespace of its own, so that its mounts end with it. It
@@ -20,9 +22,7 @@ func withMounts(t *testing.T) bool {
 	if os.Getenv(inside) != "" {
 		return true
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("mounts file systems: needs root")
-	}
+	testutil.Require(t, testutil.MakeNamespaces)
 	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
 		t.Skip("needs mkfs.ext4")
 	}

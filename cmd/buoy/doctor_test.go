@@ -189,7 +189,7 @@ func (p *doctorTest) runningDaemon() {
 func (p *doctorTest) hideStatsSocket() (undo func()) {
 	p.Helper()
 	socket := filepath.Join(p.lb1.Dir, "haproxy.sock")
-	if os.Geteuid() != 0 {
+	if testutil.CheckPrivileges(testutil.GiveFilesAway, testutil.SwitchUsers) != nil {
 		p.must(os.Chmod(socket, 0))
 		return func() { p.must(os.Chmod(socket, 0o600)) }
 	}

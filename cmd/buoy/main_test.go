@@ -59,8 +59,11 @@ func runScripts(t *testing.T, dir string) {
 			"redeem": cmdRedeem, "reserve": cmdReserve,
 		},
 		Condition: func(cond string) (bool, error) {
-			if cond == "root" {
+			switch cond {
+			case "root":
 				return os.Geteuid() == 0, nil
+			case "chown":
+				return testutil.CheckPrivileges(testutil.GiveFilesAway) == nil, nil
 			}
 			return false, fmt.Errorf("unknown condition %q", cond)
 		},

@@ -13,6 +13,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -76,7 +78,9 @@ func aclForReader(uid uint32) []byte {
 
 func TestMetadata(t *testing.T) {
 	uid, gid, daemon := os.Geteuid(), os.Getegid(), os.Geteuid()
-	if uid == 0 { // Only root can give files away.
+	if err := testutil.CheckPrivileges(testutil.GiveFilesAway); err != nil {
+		t.Logf("the files keep their owner, because changing it %v", err)
+	} else {
 		uid, gid, daemon = 12345, 54321, 23456
 	}
 	for name, prepare := range map[string]func(t *testing.T, path string){

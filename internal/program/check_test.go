@@ -5,16 +5,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // safe creates a program in a directory that only its user can change. That is below one to which others can
 // add files, the system's temporary directory with its sticky bit.
 func safe(t *testing.T) (dir, path string) {
 	t.Helper()
-	temp := t.TempDir()
-	chmod(t, temp, 0o755) // whatever the umask
-	chmod(t, filepath.Dir(temp), 0o755)
-	dir = filepath.Join(temp, "bin")
+	dir = filepath.Join(safeTempDir(t), "bin")
 	path = filepath.Join(dir, "hook")
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -23,6 +22,14 @@ func safe(t *testing.T) (dir, path string) {
 		t.Fatal(err)
 	}
 	return dir, path
+}
+
+// safeTempDir returns a temporary directory that only its user can change, whatever the umask is.
+func safeTempDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	chmod(t, dir, 0o755)
+	return dir
 }
 
 func chmod(t *testing.T, path string, mode os.FileMode) {
@@ -71,7 +78,7 @@ func TestRootRunsOnlyWhatNobodyElseMayChange(t *testing.T) {
 	wants(t, root(path), "chmod o-w "+path)
 	chmod(t, path, 0o755)
 
-	link := filepath.Join(t.TempDir(), "link")
+	link := filepath.Join(safeTempDir(t), "link")
 	if err := os.Symlink(path, link); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +94,7 @@ func TestRootRunsOnlyWhatNobodyElseMayChange(t *testing.T) {
 	}
 
 	// A link through a directory that all users can change.
-	open := filepath.Join(t.TempDir(), "open")
+	open := filepath.Join(safeTempDir(t), "open")
 	if err := os.Mkdir(open, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -117,6 +124,7 @@ func TestRootRunsNobodyElsesProgram(t *testing.T) {
 		wants(t, checkOwner(path, info, 0), "belongs to user")
 		return
 	}
+	testutil.Require(t, testutil.GiveFilesAway)
 	for _, foreign := range []string{path, dir} {
 		if err := os.Chown(foreign, 65534, 0); err != nil {
 			t.Fatal(err)

@@ -6,12 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 func TestFilesOfAnotherUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can give a file away")
-	}
+	testutil.Require(t, testutil.GiveFilesAway)
 	p := Private{Name: "secret", Path: write(t, filepath.Join(t.TempDir(), "secret"), "hush\n", 0o600)}
 	if err := os.Chown(p.Path, 12345, -1); err != nil {
 		t.Fatal(err)

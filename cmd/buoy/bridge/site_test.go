@@ -85,9 +85,7 @@ func newSite(t *testing.T) *site {
 // newNetwork makes the hosts without any process.
 func newNetwork(t *testing.T) *site {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: it makes network namespaces and loads a program into the kernel")
-	}
+	testutil.Require(t, testutil.MakeNetworks, testutil.LoadBPF, testutil.SwitchUsers)
 	const netAdmin, bpf = 12, 39
 	s := &site{t: t, dir: t.TempDir(), haproxy: map[string]*balancer{}, capabilities: []uintptr{netAdmin, bpf}, release: make(chan struct{}), timeout: patience, ports: "80, 443"}
 	s.localAddr = anchor

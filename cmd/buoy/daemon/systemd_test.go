@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -146,7 +147,7 @@ func TestLoggerOffTheJournal(t *testing.T) {
 	t.Setenv("JOURNAL_STREAM", "1:2")
 	var out bytes.Buffer
 	newLogger(config.Log{Level: "info", Format: "text"}, &out, &logLevel{}).Info("running")
-	if strings.HasPrefix(out.String(), "<") || !strings.HasPrefix(out.String(), time.Now().UTC().Format("2006-")) {
+	if !regexp.MustCompile(`^\d{4}-\d\d-\d\d `).Match(out.Bytes()) {
 		t.Errorf("got %q, want a time and no priority", &out)
 	}
 }

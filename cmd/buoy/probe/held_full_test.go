@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -17,14 +16,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestOpenConnections: a fake cloud moves the address from one machine to another while a third one has connections through
 // it. Each machine is a network namespace.
 func TestOpenConnections(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: it makes network namespaces")
-	}
+	testutil.Require(t, testutil.MakeNetworks)
 	for want, deliver := range map[string]func(n *threeMachines, to int){
 		"continues (10 of 10): the old holder": func(*threeMachines, int) {}, // which is told apart from the new one by nothing else
 		"reset (10 of 10): the new holder":     func(n *threeMachines, to int) { n.point(t, to) },

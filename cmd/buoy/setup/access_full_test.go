@@ -12,13 +12,13 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestAccessAsAnotherUser wants the kernel's answer for the user, whatever root may do and whichever programs are installed.
 func TestAccessAsAnotherUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: it gives files to other users")
-	}
+	testutil.Require(t, testutil.GiveFilesAway, testutil.SwitchUsers)
 	t.Setenv("PATH", "")
 	const uid, gid, extraGroup, stranger = 12345, 12346, 12347, 12348
 	user := &syscall.Credential{Uid: uid, Gid: gid, Groups: []uint32{extraGroup}}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/cluster/peernet"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // describeFile returns the mode, the owner and the attribute user.note of a file.
@@ -45,7 +46,9 @@ func TestWriteFilesOverOldOnes(t *testing.T) {
 		s, _ := f.prepare(Options{}, "")
 		s.Machine.canDaemonRead = func(string) bool { return readable }
 		s.daemonUID = os.Geteuid()
-		if s.daemonUID == 0 { // Only root can give files away.
+		if err := testutil.CheckPrivileges(testutil.GiveFilesAway); err != nil {
+			t.Logf("the secret keeps its owner, because changing it %v", err)
+		} else {
 			s.daemonUID = 12345
 		}
 		if err := s.writeFiles(&plan{config: "new", files: []peernet.InviteFile{{Path: f.path("secret"), Text: "new"}}}); err != nil {

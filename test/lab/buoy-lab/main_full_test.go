@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // bound is for a busy machine: what takes longer hangs.
@@ -24,10 +25,8 @@ const bound = 3 * time.Minute
 // needLab skips a test that needs what only root has.
 func needLab(t *testing.T) {
 	t.Helper()
-	switch {
-	case os.Geteuid() != 0:
-		t.Skip("needs root: it makes network namespaces")
-	case sandbox.FindHAProxy() == "":
+	testutil.Require(t, testutil.MakeNetworks)
+	if sandbox.FindHAProxy() == "" {
 		t.Skip(sandbox.ErrNoHAProxy)
 	}
 	for _, tool := range []string{"mkfs.ext4", "mount"} {

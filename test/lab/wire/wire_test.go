@@ -48,9 +48,7 @@ func addressOf(short string) netip.Addr {
 
 func needRoot(t testing.TB) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to make network namespaces")
-	}
+	testutil.Require(t, testutil.MakeNetworks)
 	if _, err := os.Stat("/dev/net/tun"); err != nil {
 		t.Skip("needs /dev/net/tun, to make TAPs: ", err)
 	}
