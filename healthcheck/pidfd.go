@@ -29,7 +29,7 @@ func (e events) signal() {
 // 5.3, and the process must be in the same PID namespace.
 type processWatch struct {
 	pid  int
-	unit string // the systemd service of the process; "" if there is none
+	unit string // the systemd service of the process; "" if there is none, or if buoy runs in it too
 	file *os.File
 	done chan struct{} // closed when the goroutine has ended
 
@@ -47,7 +47,7 @@ func watchPID(pid int, e events) (*processWatch, error) {
 		_ = unix.Close(fd)
 		return nil, fmt.Errorf("pidfd of process %d: %w", pid, err)
 	}
-	w := &processWatch{pid: pid, unit: proc.Of(pid).Service(), file: os.NewFile(uintptr(fd), "pidfd"), done: make(chan struct{})}
+	w := &processWatch{pid: pid, unit: proc.Of(pid).SeparateService(), file: os.NewFile(uintptr(fd), "pidfd"), done: make(chan struct{})}
 	conn, _ := w.file.SyscallConn() // cannot fail for an open file
 	w.pollExit(uintptr(fd))
 	go func() {

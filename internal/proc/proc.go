@@ -114,3 +114,16 @@ func (p Process) Service() string {
 	}
 	return ""
 }
+
+// SeparateService is like Service, but returns "" if the calling process is in the same service. A service that runs buoy as well
+// as the load balancer, such as a supervisor or a CI runner, neither identifies that load balancer nor reloads or restarts it.
+func (p Process) SeparateService() string {
+	return p.serviceApartFrom("/proc/self")
+}
+
+func (p Process) serviceApartFrom(other Process) string {
+	if service := p.Service(); service != other.Service() {
+		return service
+	}
+	return ""
+}

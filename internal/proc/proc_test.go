@@ -26,3 +26,18 @@ func TestServiceOfAControlGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedServiceIsNotSeparate(t *testing.T) {
+	newProcess := func(service string) Process {
+		dir := t.TempDir()
+		if err := os.WriteFile(dir+"/cgroup", []byte("0::/system.slice/"+service+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return Process(dir)
+	}
+	for service, want := range map[string]string{"runner.service": "", "haproxy.service": "haproxy.service"} {
+		if got := newProcess(service).serviceApartFrom(newProcess("runner.service")); got != want {
+			t.Errorf("%s: got %q, want %q", service, got, want)
+		}
+	}
+}

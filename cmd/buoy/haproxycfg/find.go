@@ -121,7 +121,7 @@ func newRunning(all []proc.Process) (*Running, error) {
 		PID: p.ID(), ReloadTimeout: 30 * time.Second,
 	}
 	r.program = cmp.Or(r.program, args[0])
-	r.useSystemdUnit(cmp.Or(p.Service(), "haproxy"))
+	r.useSystemdUnit(cmp.Or(p.SeparateService(), "haproxy"))
 	files := r.parseArguments(args[1:], cmp.Or(readLink(string(p)+"/cwd"), "/"))
 	if err := r.loadFiles(files); err != nil {
 		return nil, fmt.Errorf("read the configuration of HAProxy (process %d): %w", r.PID, err)

@@ -32,7 +32,7 @@ var starterProperties = []string{"WantedBy", "RequiredBy", "BoundBy", "UpheldBy"
 func (u Units) FindDisabled(ctx context.Context, c *config.Config, haproxy int) []string {
 	units := []string{"buoy.service", "buoy-bridge.service"}
 	if haproxy != 0 {
-		units = append(units, proc.Of(haproxy).Service())
+		units = append(units, proc.Of(haproxy).SeparateService())
 	}
 	for _, ip := range c.FloatingIPs {
 		units = append(units, AddressUnit(ip))

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"slices"
-	"strings"
 	"syscall"
 )
 
@@ -35,9 +35,12 @@ func startLoggingTo(log *os.File, name string, args ...string) (*Process, error)
 	return StartProcess(cmd, nil)
 }
 
-// filterEnvironment returns the environment of this process without buoy's variables, which may name a real daemon.
+// foreignVariable matches buoy's variables, which may name a real daemon, and those with which systemd addresses a service.
+var foreignVariable = regexp.MustCompile(`^(BUOY_|WATCHDOG_|NOTIFY_SOCKET=|CREDENTIALS_DIRECTORY=)`)
+
+// filterEnvironment returns the environment of this process without the variables that are not meant for the sandbox.
 func filterEnvironment() []string {
-	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "BUOY_") })
+	return slices.DeleteFunc(os.Environ(), foreignVariable.MatchString)
 }
 
 // StartProcess starts cmd, whose output must be a file or nothing, in its own process group: Ctrl-C on a terminal does
