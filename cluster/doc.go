@@ -1,5 +1,23 @@
 // Package cluster runs one node of a cluster that keeps floating IPs on healthy load balancers.
 //
+// # The easy way to learn who leads
+//
+// Most programs do not need this package. Run buoy's daemon, and ask it with `buoy leader` or over HTTP:
+//
+//	resp, err := http.Get("http://127.0.0.1:7401/leader") // 200 and the leader's name, or 503 without a leader
+//
+// The leader is usually the holder of the address, but not always. GET /master says whether this node is the holder.
+//
+// To run the daemon inside your own program, import cmd/buoy/config and cmd/buoy/daemon. Such a node forms a cluster with stock
+// daemons, and the buoy command can control it. Those two packages may change between releases, so pin buoy's version.
+//
+//	log := daemon.NewLogQueue(os.Stderr)
+//	defer log.Close()
+//	load := func() (*config.Config, error) { return config.Load("buoy.yaml") }
+//	err := daemon.Run(ctx, load, version, log) // returns when ctx ends
+//
+// # What this package does
+//
 // The members agree on their state through hashicorp/raft. The leader calls placement.Decide to find out where each address
 // belongs, and a Claimer to move it there. The package does not rank members, and knows neither HAProxy nor any cloud.
 //
@@ -23,17 +41,14 @@
 //
 // # What an embedder must supply
 //
-// [Open] does not validate its Config, and has no defaults for these fields:
+// [Open] returns an error that names a missing field, unless [Config] has a default for that field. A typical node sets these:
 //
 //   - Cluster and Dir: the cluster's name, and the data directory from datadir.Open.
-//   - Member: ID (which is Dir.ServerID()), Name, Address, Role and, on a balancer, Priority and Instance. Instance is the result
-//     of the provider's Self.
-//   - Timing, which must be the same on all members.
-//   - Transport and Linked. With a peernet.Port, they are peernet.Transport(port.Raft(), logger) and port.HasStreamFrom. That
-//     logger must not be nil.
+//   - Member.Address and, on a balancer, Member.Instance, which is the result of the provider's Self.
+//   - Transport and Linked. With a peernet.Port, they are peernet.Transport(port.Raft(), logger) and port.HasStreamFrom.
 //   - Peers: see the next section.
-//   - On a balancer: FloatingIPs, VerifyInterval and Claimer, which is usually assigner.New(provider, logger). Set Local if the
-//     provider is an assigner.Local, and MaxPerInstance if its cloud limits the addresses of a machine.
+//   - On a balancer: FloatingIPs and Claimer, which is usually assigner.New(provider, logger). Set Local if the provider is an
+//     assigner.Local, and MaxPerInstance if its cloud limits the addresses of a machine.
 //
 // After Open, pass Node.Members.AllowsRaft to port.AllowRaft, and [Node.PeerGone] to port.OnLastStreamClosed. Start answering
 // the other members, and call [Node.Run]. To form a cluster, call Members.Init on the first node and Members.Join on the
@@ -78,6 +93,6 @@
 // but cannot name the type, for example in a function's signature. For the same reason it cannot write a function for
 // Config.Warnings.
 //
-// buoy's HTTP API is internal too. So the buoy command cannot control an embedded node, and such a node cannot share a cluster
+// buoy's HTTP API is internal too. So the buoy command cannot control a node from [Open], and such a node cannot share a cluster
 // with buoy's daemons, unless the embedder reimplements that API.
 package cluster

@@ -31,7 +31,11 @@ type RaftTransport interface {
 }
 
 // Transport returns the constructor of a raft transport over layer. logger must not be nil.
+// If logger is nil, the transport logs nothing.
 func Transport(layer raft.StreamLayer, logger hclog.Logger) func(raft.ServerAddressProvider) RaftTransport {
+	if logger == nil {
+		logger = hclog.NewNullLogger()
+	}
 	logger = DropRepeats(logger.Named("transport"), hclog.Debug)
 	return func(addresses raft.ServerAddressProvider) RaftTransport {
 		config := raft.NetworkTransportConfig{

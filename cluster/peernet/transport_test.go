@@ -50,7 +50,7 @@ func TestSnapshotForABusyDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		layer := pipes{streams: make(chan net.Conn)}
 		layer.ctx, layer.cancel = context.WithCancel(t.Context())
-		trans := Transport(layer, hclog.NewNullLogger())(nil)
+		trans := Transport(layer, nil)(nil)
 		defer trans.Close()
 		const state = 4 << 10 // of a young cluster
 		answered := make(chan struct{})
