@@ -27,6 +27,9 @@ func TestHistoryOfTokens(t *testing.T) {
 	}
 	s.cloud.RevokeToken("web")
 	lb1.setupSays("--yes --token-file next", "already contains this token", "nothing is missing")
+	for _, file := range []string{"first", "deleted"} { // The command that has installed the machine still works.
+		lb1.setupSays("--yes --token-file "+file+" --ip "+floatingIP.String(), "--token-file was not applied", "nothing is missing")
+	}
 
 	s.cloud.RevokeToken("next")
 	lb1.wantFailure("buoy transfer lb2 2>&1", "token")

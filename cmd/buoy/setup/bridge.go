@@ -15,6 +15,7 @@ import (
 
 // Bridge adds the lines to haproxy.cfg that let the other balancers relay clients to this balancer, and enables the bridge.
 func (s *Setup) Bridge(ctx context.Context) error {
+	s.addsBridge = true
 	m, err := s.gatherFacts(ctx)
 	if err != nil {
 		return err

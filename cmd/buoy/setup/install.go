@@ -46,6 +46,7 @@ type Setup struct {
 	daemonUID   int    // the daemon's user, who owns the secrets
 	haproxyFile string // the path of haproxy.cfg
 	code        string // the code from `buoy invite`; "" until it is known
+	addsBridge  bool   // this run is `buoy setup --bridge`
 	hasRepaired bool   // this run has made a repair
 	hasInvited  bool   // this run has printed a code
 	token       string // the API token that was typed in place of a code, or ""

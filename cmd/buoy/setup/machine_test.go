@@ -255,7 +255,9 @@ func (f *fakeMachine) updatePair() {
 // prepare returns a run on this machine, at a terminal if something is typed.
 func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder) {
 	f.t.Helper()
-	o.Name, o.Listen = cmp.Or(o.Name, "lb1"), cmp.Or(o.Listen, addr("10.114.0.2"))
+	if f.read("buoy.yaml") == "" || o.TokenFile == "" { // With these flags, a new token would be part of an installation.
+		o.Name, o.Listen = cmp.Or(o.Name, "lb1"), cmp.Or(o.Listen, addr("10.114.0.2"))
+	}
 	shown := &strings.Builder{}
 	s := &Setup{Options: o, Config: f.path("buoy.yaml"), Out: shown, Client: func() Daemon { return f }}
 	s.Terminal = prompt.Terminal{In: strings.NewReader(""), Out: shown}

@@ -29,28 +29,54 @@ func (s *Setup) explainUnusedToken(m *machineFacts) string {
 	return ""
 }
 
-// planNewToken tests the token of --token-file, and adds it to the plan in place of any other token. A token that is installed
-// already is not tested, so that the same command still works while the cloud's API is down.
+// planNewToken tests the token of --token-file, and adds it to the plan in place of any other token. A token that cannot be used
+// is an error, unless the command has another purpose too and the machine has a token without it.
 func (s *Setup) planNewToken(ctx context.Context, m *machineFacts, p *plan) error {
 	if s.TokenFile == "" || s.explainUnusedToken(m) != "" {
 		return nil
 	}
-	token, err := s.readSecret(s.TokenFile)
-	if err != nil {
-		return fmt.Errorf("--token-file: %w", err)
-	}
 	path := m.config.Provider.Cloud.TokenFile
-	p.files = slices.DeleteFunc(p.files, func(f peernet.InviteFile) bool { return f.Path == path })
-	if installed, _ := s.readSecret(path); token != "" && token == installed {
-		s.printText("%s already contains this token.", path)
+	isToken := func(f peernet.InviteFile) bool { return f.Path == path }
+	token, isInstalled, err := s.readNewToken(ctx, m)
+	if err != nil {
+		hasOtherToken := fileExists(path) || slices.ContainsFunc(p.files, isToken)
+		if !s.isInstallCommand() || !hasOtherToken || ctx.Err() != nil {
+			return fmt.Errorf("--token-file %s was not installed: %w", s.TokenFile, err)
+		}
+		s.printUnapplied("--token-file", "%v. buoy uses the token in %s", err, path)
 		return nil
 	}
-	if _, err := s.tryToken(ctx, m, token); err != nil {
-		return fmt.Errorf("--token-file %s was not installed: %w", s.TokenFile, err)
+	p.files = slices.DeleteFunc(p.files, isToken)
+	if isInstalled {
+		s.printText("%s already contains this token.", path)
+		return nil
 	}
 	s.printText("%s accepts the new token.", m.cloud.Title)
 	p.files = append(p.files, peernet.InviteFile{Path: path, Text: token + "\n"})
 	return nil
+}
+
+// readNewToken reads and tests the token of --token-file. A token that is installed already is not tested, so that the same
+// command still works while the cloud's API is down.
+func (s *Setup) readNewToken(ctx context.Context, m *machineFacts) (token string, isInstalled bool, err error) {
+	token, err = s.readSecret(s.TokenFile)
+	if err != nil {
+		return "", false, err
+	}
+	if installed, _ := s.readSecret(m.config.Provider.Cloud.TokenFile); token != "" && token == installed {
+		return token, true, nil
+	}
+	_, err = s.tryToken(ctx, m, token)
+	return token, false, err
+}
+
+// isInstallCommand reports whether the flags describe an installation, and not just a new token. Provisioning tools repeat such a
+// command long after its token file was deleted, or its token was revoked.
+func (s *Setup) isInstallCommand() bool {
+	describesMachine := s.Name != "" || s.Listen.IsValid() || s.addsBridge
+	describesCluster := len(s.IPs) > 0 || s.Pair || s.TakeOver || s.NoToken
+	joins := s.Join != "" || s.CodeFile != "" || s.Replace
+	return describesMachine || describesCluster || joins
 }
 
 // rotateToken tests and installs the token of --token-file on a member. Without a terminal, the flag is permission enough.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -116,6 +117,30 @@ func TestBadTokenChangesNothing(t *testing.T) {
 	f.fails(Options{Yes: true, TokenFile: "new"}, "", "new was not installed", "use a token of the account that has them")
 	f.wantToken(oldToken)
 	f.wantActions()
+}
+
+func TestInstallCommandOutlivesItsToken(t *testing.T) {
+	for _, file := range []string{"deleted", "revoked"} {
+		for flag, o := range map[string]Options{
+			"--ip": {IPs: []netip.Addr{addr("203.0.113.10")}}, "--code-file": {CodeFile: "code"}, "--name": {Name: "lb1"},
+		} {
+			t.Run(file+" with "+flag, func(t *testing.T) {
+				f := newFakeMember(t)
+				f.moveToDigitalOcean()
+				f.write("revoked", "dop_v1_revoked")
+				f.addFault(view.RepairStartHAProxy, startHAProxy)
+				o.Yes, o.TokenFile = true, file
+				f.succeeds(o, "", "--token-file was not applied")
+				f.wantToken(oldToken)
+				f.wantActions(startHAProxy)
+
+				if err := os.Remove("token"); err != nil {
+					t.Fatal(err)
+				}
+				f.fails(o, "", file+" was not installed")
+			})
+		}
+	}
 }
 
 func TestSilentAPIIsNoFaultOfTheToken(t *testing.T) {
