@@ -27,16 +27,23 @@ func printNotApplied(cmd *cobra.Command, flag, explanation string) {
 // reportUnusedGlobals prints a notice if cmd does not use --config or --socket.
 func (g *globals) reportUnusedGlobals(cmd *cobra.Command) {
 	switch cmd.Name() {
+	case "setup", "run", "bridge", "doctor", "probe": // They use both flags.
+		return
+	case "reload", "invite", "test": // The daemon does the work, with its own file.
+		if cmd.Flags().Changed("config") && (isPipe(g.config) || g.hasDaemonOtherConfig(cmd)) {
+			printNotApplied(cmd, "config", "the daemon uses the file that it was started with; make your changes there")
+		}
+		return
+	}
+	if cmd.Flags().Changed("config") && g.doSocketsAgree() {
+		return // Scripts pass both flags to every command.
+	}
+	switch cmd.Name() {
 	case "keygen", "convert", "demo", "version", "completion", "help":
 		printNotApplied(cmd, "config", "this command reads no configuration; leave the flag out")
 		fallthrough
 	case "check", "recover", "assign":
 		printNotApplied(cmd, "socket", "this command does not contact the daemon; leave the flag out")
-	case "setup", "run", "bridge", "doctor", "probe": // They use both flags.
-	case "reload", "invite", "test": // The daemon does the work, with its own file.
-		if cmd.Flags().Changed("config") && (isPipe(g.config) || g.hasDaemonOtherConfig(cmd)) {
-			printNotApplied(cmd, "config", "the daemon uses the file that it was started with; make your changes there")
-		}
 	default: // The other commands read the configuration only to find the daemon's socket.
 		if g.explicitSocket() != "" {
 			printNotApplied(cmd, "config", "--socket or BUOY_SOCKET selects the daemon; give only one of them")
@@ -44,6 +51,25 @@ func (g *globals) reportUnusedGlobals(cmd *cobra.Command) {
 			printNotApplied(cmd, "config", err.Error()+"; the default socket is used, unless you name another with --socket")
 		}
 	}
+}
+
+// doSocketsAgree reports whether --socket or BUOY_SOCKET names the socket of the configuration. A configuration in a pipe is
+// assumed to agree, because the command may still need to read it.
+func (g *globals) doSocketsAgree() bool {
+	given := g.explicitSocket()
+	return given != "" && (isPipe(g.config) || resolvePath(given) == resolvePath(g.configuredSocket()))
+}
+
+// resolvePath returns path as an absolute path without symbolic links, such as /var/run. The end of the path need not exist.
+func resolvePath(path string) string {
+	absolute, err := filepath.Abs(path)
+	if err != nil || absolute == "/" {
+		return path
+	}
+	if resolved, err := filepath.EvalSymlinks(absolute); err == nil {
+		return resolved
+	}
+	return filepath.Join(resolvePath(filepath.Dir(absolute)), filepath.Base(absolute))
 }
 
 // configSetting finds the last name of a configuration file in the environment and the arguments of a process.

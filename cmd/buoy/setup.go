@@ -61,8 +61,8 @@ of a pair, and writes "pair: true" into buoy.yaml. Run it on both.`,
 				}
 			}
 			s := g.newSetup(cmd, o)
-			if socket := g.explicitSocket(); socket != g.configuredSocket() {
-				s.Socket = socket
+			if !g.doSocketsAgree() {
+				s.Socket = g.explicitSocket()
 			}
 			run := s.Run
 			if bridge {
