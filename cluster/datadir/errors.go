@@ -47,6 +47,10 @@ func runWithTimeout(timeout time.Duration, work func() (*Dir, error)) (*Dir, err
 // addRemedy adds a remedy to an error from the operating system.
 func addRemedy(path string, err error) error {
 	owner := fmt.Sprintf("everything in it must belong to the daemon's user: chown -R %d:%d %s", os.Geteuid(), os.Getegid(), path)
+	if errors.Is(err, os.ErrPermission) && unix.Access(path, unix.F_OK) != nil {
+		owner = fmt.Sprintf("set node.data_dir to a directory that this user may write to, or create it as root: install -d -m 700 -o %d -g %d %s",
+			os.Geteuid(), os.Getegid(), path)
+	}
 	for errno, todo := range map[unix.Errno]string{
 		unix.EROFS:  "see dmesg for the reason, and mount it read-write",
 		unix.ENOSPC: "make room on that disk, but keep the files of the data directory: df -h and df -i show what is full",
