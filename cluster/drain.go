@@ -1,20 +1,23 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // Drain takes the member called name out of service for d, which is MinDrain to MaxDrain, or until Undrain if d is 0.
 // It returns when that is committed, and does not wait for the move that may follow. Draining again replaces the end.
 //
-// A drain that would leave no eligible member with room for the address is refused, unless force is set. The address then stays
-// where it is. The error is a *fsm.RefusedError, or a *fsm.NotLeaderError if another node must be asked. After any other error the
-// member may be drained or not.
+// A drain that would leave no eligible member, or no balancer with room for the address, is refused unless force is set. The
+// address then stays where it is. The error is a *fsm.RefusedError, or a *fsm.NotLeaderError if another node must be asked. After
+// any other error the member may be drained or not.
 func (n *Node) Drain(ctx context.Context, name string, d time.Duration, force bool) error {
 	m, err := n.findMember(name)
 	switch {
@@ -49,7 +52,7 @@ func (n *Node) Undrain(ctx context.Context, name string) error {
 	return n.commitCommand(ctx, fsm.Command{Undrain: &fsm.Undrain{Member: m.ID}})
 }
 
-// validateDrain returns an error if no member would be eligible with m drained, if no eligible member has room for an
+// validateDrain returns an error if no member would be eligible with m drained, if no balancer has room for an
 // address of m, or if clients would reach no eligible member.
 func (l *loop) validateDrain(m fsm.Member) error {
 	if err := l.requireInformedLeader(); err != nil {
@@ -66,22 +69,41 @@ func (l *loop) validateDrain(m fsm.Member) error {
 	for _, c := range d.Members {
 		c.Drained = c.Drained || c.Member.ID == m.ID
 		if ok, _ := placement.Eligible(c); ok {
-			return requireSpare(d, m)
+			return l.requireSpare(d, r, m)
 		}
 	}
 	return fsm.Refusef("with %s drained, no member would be eligible: use --force to drain it anyway; the address then stays where it is", m.Name)
 }
 
-// requireSpare returns a refusal if m holds an address for which no other eligible member has room. During a pause the
+// requireSpare returns a refusal if m holds an address for which no other balancer has room. During a pause the
 // address stays anyway, and a move in progress may be about to make room, so neither case is refused.
-func requireSpare(d placement.Decision, m fsm.Member) error {
+func (l *loop) requireSpare(d placement.Decision, r reading, m fsm.Member) error {
 	if d.Paused || slices.ContainsFunc(d.Addresses, func(a placement.Address) bool { return a.Moving }) {
 		return nil
 	}
 	for _, a := range d.Addresses {
-		if _, why := d.ChooseTarget(a, ""); a.Holder == m.ID && why.Code == fsm.ReasonNoOther {
+		if _, why := d.ChooseTarget(a, ""); a.Holder == m.ID && why.Code == fsm.ReasonNoOther && !l.mayGetRoom(r, m, a.IP) {
 			return fsm.Refusef("no other balancer has room for %s: add one, or use --force to drain %s anyway; the address then stays where it is", a.IP, m.Name)
 		}
 	}
 	return nil
+}
+
+// mayGetRoom reports whether the balancers other than m would have room for all addresses of the family of ip, if they were
+// healthy. Their health does not count, because it may change in a moment, as it does after a restart of HAProxy.
+func (l *loop) mayGetRoom(r reading, m fsm.Member, ip netip.Addr) bool {
+	room := 0
+	for id, other := range r.state.Members {
+		drain, isDrained := r.state.Drains[id]
+		isInService := !isDrained || view.DrainEndsSoon(r.now, view.TimeOrNil(drain.Until))
+		if id != m.ID && other.Role == fsm.RoleBalancer && isInService {
+			room += cmp.Or(l.cfg.MaxPerInstance, len(l.cfg.FloatingIPs))
+		}
+	}
+	for _, each := range l.cfg.FloatingIPs {
+		if each.Is4() == ip.Is4() {
+			room--
+		}
+	}
+	return room >= 0
 }

@@ -22,7 +22,7 @@ import (
 // scriptsFor has the scripts in testdata/consumers that work with each release. This build must satisfy all of them.
 var scriptsFor = map[string][]string{
 	"a58a723a": {"nagios", "status", "moves", "first-cause", "outage-entries"},
-	"3d78780b": {"nagios", "status", "moves", "served-by", "outage-spans"},
+	"3d78780b": {"nagios", "status", "moves", "served-by", "outage-spans", "both-flags"},
 	"6b61ff2a": {"nagios", "status", "moves", "first-cause", "outage-entries", "served-by", "outage-spans"},
 }
 
@@ -53,6 +53,10 @@ func TestE2EConsumerScripts(t *testing.T) {
 		t.Parallel()
 		playForConsumers(t, testutil.ReleaseBuoy(t), all)
 	})
+	t.Run("commands", func(t *testing.T) {
+		t.Parallel()
+		playCommands(t, testutil.ReleaseBuoy(t))
+	})
 }
 
 // playForConsumers takes a cluster through several situations, and runs the scripts on lb3 in each of them.
@@ -67,25 +71,21 @@ func playForConsumers(t *testing.T, binary string, scripts []string) {
 			}
 		}
 	}
-	run := func(command string) {
-		t.Helper()
-		_, err := lb3.Buoy(t.Context(), command)
-		s.must(err)
-	}
 
 	s.step("form a cluster", 2*stepTimeout, formCluster, "lb1")
 	expect("all is well", conclusions{
 		"nagios": "0 OK", "first-cause": "none", "served-by": "lb1", "status": "ok lb1", "moves": ">lb1", "outage-entries": "", "outage-spans": "",
+		"both-flags": "lb1",
 	})
 
-	run("pause")
+	s.runCommand(lb3, "pause")
 	expect("a pause", conclusions{"nagios": "1 WARNING", "first-cause": "pause", "served-by": "lb1", "status": "warning lb1 paused@"})
 
 	// The pause makes the outage last until a leader has recorded it, however slow the machine is.
 	lb1.HAProxy.Kill()
 	expect("an outage", conclusions{"nagios": "2 DEGRADED", "first-cause": "haproxy", "served-by": ""})
 	expect("an outage", conclusions{"outage-entries": "lb1", "outage-spans": "lb1"})
-	run("resume")
+	s.runCommand(lb3, "resume")
 	expect("a failover", conclusions{"status": "warning lb2 check@lb1", "moves": ">lb1 lb1>lb2"})
 	awaitIncidentTwiceItsOutage(t, lb3)
 	expect("after a failover", conclusions{
@@ -111,20 +111,31 @@ func awaitIncidentTwiceItsOutage(t *testing.T, n *sandbox.Node) {
 
 func awaitConclusion(t *testing.T, n *sandbox.Node, situation, script, want string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("testdata", "consumers", script+".sh"))
+	awaitOutput(t, n, fmt.Sprintf("%s: %s.sh", situation, script), want, readScript(t, script))
+}
+
+func readScript(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("testdata", "consumers", name+".sh"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitOutput(t, n, fmt.Sprintf("%s: %s.sh", situation, script), want, string(text))
+	return string(text)
+}
+
+// defineBuoy precedes each script, and makes its commands go to the node of scriptEnvironment.
+const defineBuoy = `buoy() { "$PROGRAM" --config "$CONFIG" "$@"; }` + "\n"
+
+func scriptEnvironment(n *sandbox.Node) []string {
+	return []string{"PATH=" + os.Getenv("PATH"), "PROGRAM=" + n.Binary, "CONFIG=" + n.ConfigFile(), "SOCKET=" + n.Socket()}
 }
 
 // awaitOutput repeats a script on n until it prints want, and nothing on its standard error.
 func awaitOutput(t *testing.T, n *sandbox.Node, what, want, script string) {
 	t.Helper()
-	const defineBuoy = `buoy() { "$PROGRAM" --config "$CONFIG" "$@"; }` + "\n"
 	testutil.Eventually(t, fmt.Sprintf("%s to print %q", what, want), func(ctx context.Context) error {
 		cmd := exec.CommandContext(ctx, "sh", "-c", defineBuoy+script)
-		cmd.Env, cmd.WaitDelay = []string{"PATH=" + os.Getenv("PATH"), "PROGRAM=" + n.Binary, "CONFIG=" + n.ConfigFile()}, time.Second
+		cmd.Env, cmd.WaitDelay = scriptEnvironment(n), time.Second
 		out, err := cmd.CombinedOutput()
 		if got := strings.TrimSpace(string(out)); got != want {
 			check, _ := n.Buoy(ctx, "status", "--check")

@@ -22,7 +22,7 @@ refused if no other balancer can take over, or if the others would lose their qu
 keeps running, ready for "buoy join". For maintenance, use "buoy drain" instead.`,
 		Example: `  buoy leave && systemctl disable --now buoy`,
 		RunE: g.onMember(func(cmd *cobra.Command, _ []string, client *api.Local, before view.Status) error {
-			if err := checkMayLeave(cmd.Context(), client.Status); err != nil {
+			if err := checkMayLeave(cmd.Context(), cmd.ErrOrStderr(), client.Status); err != nil {
 				return err
 			}
 			if err := client.Leave(cmd.Context(), output.Steps(cmd.ErrOrStderr())); err != nil {

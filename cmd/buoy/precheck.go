@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net/netip"
 	"slices"
 	"time"
@@ -10,66 +12,129 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/buoy-lb/buoy/assigner/clouds"
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/api"
+	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// obstacleTimeout is how long an obstacle to `buoy leave` must last. An election takes about a second, and the status
-// needs a moment to show the effect of the previous command, such as `buoy undrain`.
-const obstacleTimeout = 2 * time.Second
+// These are the times for which a command waits for an obstacle to go away.
+const (
+	// statusLagTimeout is for an obstacle that only an operator can remove. The status needs a moment to show the effect of the
+	// previous command, such as `buoy undrain`.
+	statusLagTimeout = 2 * time.Second
+	// restartTimeout is long enough for a daemon or HAProxy to restart.
+	restartTimeout = 10 * time.Second
+	// recoveryTimeout is for an obstacle that may go away by itself, such as an election or a balancer that is booting.
+	recoveryTimeout = transferTimeout
+)
+
+// obstacle is a reason why a command cannot succeed now. The zero value means that there is none.
+type obstacle struct {
+	text    string        // the reason, and what to do if it lasts
+	awaited string        // what the command waits for; "" if the wait is too short to mention
+	timeout time.Duration // how long the command waits
+}
+
+// waitOutObstacles polls the status until find returns no obstacle, and returns that status. If an obstacle outlasts its timeout,
+// the error has its text.
+func waitOutObstacles(ctx context.Context, progress io.Writer, get statusFunc, find func(view.Status) obstacle) (view.Status, error) {
+	began := time.Now()
+	var last obstacle
+	since, announced := began, ""
+	for {
+		s, err := get(ctx)
+		if err != nil {
+			return s, err
+		}
+		found := find(s)
+		if found != last {
+			last, since = found, time.Now()
+		}
+		switch {
+		case found == obstacle{}:
+			return s, nil
+		case time.Since(since) >= found.timeout, time.Since(began) >= recoveryTimeout:
+			return s, errors.New(found.text)
+		case time.Since(began) >= time.Second && found.awaited != "" && found.awaited != announced:
+			output.Progress(progress, "waiting up to %.0f s for %s", found.timeout.Seconds(), found.awaited)
+			announced = found.awaited
+		}
+		if err := clock.Sleep(ctx, statusPollInterval); err != nil {
+			return s, err
+		}
+	}
+}
 
 // memberCommand is a command that only a member can run. before is the status at its start.
 type memberCommand func(cmd *cobra.Command, args []string, client *api.Local, before view.Status) error
 
-// onMember returns the RunE for run. It fails if this node is new or has left its cluster, because the daemon of such a
-// node would wait for a leader.
+// onMember returns the RunE for run. It waits while this node is forming or joining a cluster. On any other node without a cluster
+// it fails at once, because the daemon would wait for a leader in vain.
 func (g *globals) onMember(run memberCommand) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		client := g.newClient()
-		s, err := client.Status(cmd.Context())
+		s, err := waitOutObstacles(cmd.Context(), cmd.ErrOrStderr(), client.Status, findMembershipObstacle)
 		if err != nil {
 			return err
-		}
-		if len(s.Members) == 0 {
-			return fmt.Errorf(`%s is not a member of a cluster: run this on a member, or see "buoy status" for how to join`, s.Self)
 		}
 		return run(cmd, args, client, s)
 	}
 }
 
-// checkMayLeave returns an error if the status shows that this node cannot leave. The daemon would find that out only
-// after it has handed over, or at the end of a long timeout.
-func checkMayLeave(ctx context.Context, get statusFunc) error {
-	limit, cancel := context.WithTimeout(ctx, obstacleTimeout)
-	defer cancel()
-	obstacle := ""
-	_, _ = waitForStatus(limit, get, func(s view.Status) string { // Without a status, the daemon decides.
-		obstacle = findLeaveObstacle(s)
-		return obstacle
-	})
-	if obstacle != "" && ctx.Err() == nil {
-		return fmt.Errorf("this node cannot leave, and nothing was changed: %s", obstacle)
+// findMembershipObstacle returns an obstacle unless this node is a member of a cluster that has formed.
+func findMembershipObstacle(s view.Status) obstacle {
+	switch {
+	case s.IsForming:
+		return obstacle{
+			text:    s.Self + ` is still forming or joining its cluster, and nothing was changed: "buoy status" says what it is waiting for`,
+			awaited: s.Self + " to form or join its cluster", timeout: recoveryTimeout,
+		}
+	case len(s.Members) == 0:
+		return obstacle{text: s.Self + ` is not a member of a cluster: run this on a member, or see "buoy status" for how to join`}
 	}
-	return ctx.Err()
+	return obstacle{}
 }
 
-// findLeaveObstacle returns why this node cannot leave and what to do, or "" if s shows no reason.
-func findLeaveObstacle(s view.Status) string {
+// checkMayLeave returns an error if the status shows that this node cannot leave. The daemon would find that out only
+// after it has handed over.
+func checkMayLeave(ctx context.Context, progress io.Writer, get statusFunc) error {
+	if _, err := waitOutObstacles(ctx, progress, get, findLeaveObstacle); err != nil {
+		return fmt.Errorf("this node cannot leave, and nothing was changed: %w", err)
+	}
+	return nil
+}
+
+// findLeaveObstacle returns why this node cannot leave, if s shows a reason.
+func findLeaveObstacle(s view.Status) obstacle {
 	own, _ := s.Own()
 	voters, up := s.Raft.Voters-1, s.Raft.Quorum+s.Raft.Tolerates-1 // without this node, if it votes
 	switch stranded := findStranded(s, s.Self); {
 	case len(s.Members) == 1:
-		return "" // The daemon refuses the last member at once.
+		return obstacle{} // The daemon refuses the last member at once.
 	case s.Raft.Leader == "":
-		return `the cluster has no leader; "buoy status" says what to do`
+		return obstacle{text: `the cluster has no leader; "buoy status" says what to do`, awaited: "the cluster to elect a leader", timeout: recoveryTimeout}
 	case s.Paused != nil && s.Holds(own):
-		return `it holds an address, and the cluster is paused; run "buoy resume" first`
+		return obstacle{text: `it holds an address, and the cluster is paused; run "buoy resume" first`, timeout: statusLagTimeout}
 	case stranded.IsValid():
-		return fmt.Sprintf(`no other balancer can take over %s; add one, or repair one that "buoy status" shows as unavailable`, stranded)
+		return newNoSpareObstacle(stranded, findUnavailableSpare(s, s.Self, stranded))
 	case own.Voter && voters > 0 && up <= voters/2:
-		return fmt.Sprintf(`the others would have no quorum, with %d of %d up; start the missing members, or "buoy remove" them`, up, voters)
+		return obstacle{
+			text:    fmt.Sprintf(`the others would have no quorum, with %d of %d up; start the missing members, or "buoy remove" them`, up, voters),
+			awaited: "the missing members, which the quorum needs", timeout: restartTimeout,
+		}
 	}
-	return ""
+	return obstacle{}
+}
+
+// newNoSpareObstacle returns the obstacle that no balancer can take over ip. spare is the result of findUnavailableSpare.
+func newNoSpareObstacle(ip netip.Addr, spare string) obstacle {
+	text := fmt.Sprintf(`no other balancer can take over %s; add one, or repair one that "buoy status" shows as unavailable`, ip)
+	if spare == "" {
+		return obstacle{text: text, timeout: statusLagTimeout}
+	}
+	return obstacle{text: text, awaited: fmt.Sprintf("%s to be able to take over %s", spare, ip), timeout: recoveryTimeout}
 }
 
 // findStranded returns an address of holder that no other member can take over, or the zero Addr if there is none.
@@ -81,6 +146,18 @@ func findStranded(s view.Status, holder string) netip.Addr {
 		}
 	}
 	return netip.Addr{}
+}
+
+// findUnavailableSpare returns the name of a balancer that could take over the stranded address ip once it has recovered, as it
+// does after a restart. It returns "" if only an operator can make room for ip.
+func findUnavailableSpare(s view.Status, holder string, ip netip.Addr) string {
+	for _, m := range s.Members {
+		isInService := m.Drain == nil || view.DrainEndsSoon(s.Time, m.Drain.Until)
+		if m.ID != holder && m.Role == fsm.RoleBalancer && isInService && hasRoom(s, m, ip) {
+			return m.ID
+		}
+	}
+	return ""
 }
 
 // hasRoom reports whether the cloud lets m have ip in addition to the addresses that stay there.

@@ -37,6 +37,8 @@ type Status struct {
 	Warnings []string `json:"warnings"`
 	// LostLogLines is how many lines of its log the node could not write since it started.
 	LostLogLines int `json:"lost_log_lines"`
+	// IsForming says that this node is forming or joining a cluster. It is missing otherwise.
+	IsForming bool `json:"forming,omitempty"`
 	// IsScraped says that something has read this node's metrics since it started. It is missing otherwise.
 	IsScraped bool `json:"metrics_read,omitempty"`
 	// Health is the Health of the worst problem. Problems holds the Findings and the faults of the addresses, the worst first.

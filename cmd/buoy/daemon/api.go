@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/buoy-lb/buoy/cluster"
@@ -44,6 +45,7 @@ type nodeAPI struct {
 	faults    *faultStore
 	metrics   *api.Metrics
 	startedAt time.Time
+	entering  *atomic.Int32 // how many calls of Init and Join are in progress
 }
 
 var (
@@ -85,7 +87,9 @@ func (a nodeAPI) Alive() bool { return a.node.Alive() }
 
 // Status returns the leader's view, or this node's own view with a warning if the leader does not answer.
 func (a nodeAPI) Status(ctx context.Context) view.Status {
+	isForming := a.WaitingFor() != "" || a.entering.Load() > 0 // This comes first, or the view might be older than the cluster.
 	s := a.fetchLeaderView(ctx)
+	s.IsForming = isForming
 	if s.Raft.Leader != "" && s.IsUnreached() && time.Since(a.startedAt) > startNoticeDelay {
 		own := a.node.Status()
 		a.addFirewall(&own)

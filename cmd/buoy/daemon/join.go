@@ -14,6 +14,8 @@ import (
 // Join makes this node a member of the cluster of the node at address. If the leader cannot reach this node, the refusal says
 // how to open the firewall, which only this machine can know.
 func (a nodeAPI) Join(ctx context.Context, address string, replace bool, progress func(string)) error {
+	a.entering.Add(1)
+	defer a.entering.Add(-1)
 	err := a.Manager.Join(ctx, address, replace, progress)
 	refusal, ok := errors.AsType[*fsm.RefusedError](err)
 	if !ok || refusal.Kind != fsm.RefusedUnreachable {

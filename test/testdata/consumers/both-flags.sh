@@ -1,0 +1,2 @@
+# A cron job that names the daemon in both ways. Cron mails whatever it prints on stderr.
+buoy --socket "$SOCKET" leader
