@@ -6,4 +6,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	haproxyService = "" // This machine may run an HAProxy of its own, which no check must adopt.
+	goleak.VerifyTestMain(m)
+}

@@ -18,10 +18,11 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-const (
-	haproxyName    = "haproxy"         // the usual name of HAProxy's processes
-	haproxyService = "haproxy.service" // the systemd service in HAProxy's packages
-)
+// haproxyName is the usual name of HAProxy's processes.
+const haproxyName = "haproxy"
+
+// haproxyService is the systemd service in HAProxy's packages. Only tests change it.
+var haproxyService = "haproxy.service"
 
 // findWorker finds out whether HAProxy serves although its statistics socket cannot be used, and adds that to s. HAProxy
 // serves if one of its processes lives and listens for clients. findWorker watches that process, which changes at a reload.

@@ -39,11 +39,13 @@ func TestScripts(t *testing.T) { runScripts(t, "testdata") }
 func runScripts(t *testing.T, dir string) {
 	t.Helper()
 	web, public := testutil.FreePort(t).Port(), testutil.FreePort(t).Port() // the same for all nodes, as on real machines
+	haproxy := testutil.HAProxyPath(t)
 	testscript.Run(t, testscript.Params{
 		Dir: dir,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("GORACE", "atexit_sleep_ms=0") // or each command sleeps for a second when it exits
 			env.Values[ec2Key{}] = awstest.New()
+			env.Setenv("haproxy", haproxy)
 			env.Setenv("web", fmt.Sprint(web))
 			env.Setenv("http", fmt.Sprint(public))
 			return nil
