@@ -19,9 +19,13 @@ import (
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/awstest"
 	"github.com/buoy-lb/buoy/assigner/cloudhttp"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testutil.UnsetProxyVariables()
+	goleak.VerifyTestMain(m)
+}
 
 const (
 	lb1, lb2, lb3 = "i-0000000000000000a", "i-0000000000000000b", "i-0000000000000000c"

@@ -7,9 +7,14 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testutil.UnsetProxyVariables()
+	goleak.VerifyTestMain(m)
+}
 
 // allowWrite is the check of a ticket that never expires.
 func allowWrite() error { return nil }

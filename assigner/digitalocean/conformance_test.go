@@ -22,7 +22,10 @@ import (
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testutil.UnsetProxyVariables()
+	goleak.VerifyTestMain(m)
+}
 
 const (
 	lb1, lb2 = 101, 102

@@ -19,7 +19,10 @@ import (
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testutil.UnsetProxyVariables()
+	goleak.VerifyTestMain(m)
+}
 
 var testIdentity = Identity{
 	Cluster: "web", Node: "lb1", Instance: "1001",

@@ -19,3 +19,11 @@ func UnsetBuoyVariables(t *testing.T) {
 		}
 	}
 }
+
+// UnsetProxyVariables is for the TestMain of a package whose tests use URLs with hosts other than loopback addresses. A test
+// cannot unset the variables itself, because net/http reads them only once.
+func UnsetProxyVariables() {
+	for _, name := range []string{"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"} {
+		_ = os.Unsetenv(name) // It cannot fail on Linux.
+	}
+}

@@ -86,9 +86,6 @@ func TestRole(t *testing.T) {
 // TestRouteToTheAPI: the advice is no warning, and needs no request to the API.
 func TestRouteToTheAPI(t *testing.T) {
 	for apiURL, recommends := range map[string]bool{"https://198.51.100.7/": true, "https://10.0.0.7/": false} {
-		for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
-			t.Setenv(name, "")
-		}
 		n := newEC2Node(t, awstest.ReadWrite)
 		n.Provider.Cloud.APIURL = apiURL
 		found := newDoctor(Node{Config: n.Config}).examineAPIRoute(t.Context())
@@ -99,9 +96,6 @@ func TestRouteToTheAPI(t *testing.T) {
 }
 
 func TestEndpointInOneZone(t *testing.T) {
-	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
-		t.Setenv(name, "")
-	}
 	n := newEC2Node(t, awstest.ReadWrite)
 	n.Provider.Cloud.APIURL = "https://10.0.0.7/"
 	for other, want := range map[string]State{"eu-central-1a": OK, "": OK, "eu-central-1b": Warning} {

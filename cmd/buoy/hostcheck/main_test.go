@@ -1,0 +1,12 @@
+package hostcheck
+
+import (
+	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
+)
+
+func TestMain(m *testing.M) {
+	testutil.UnsetProxyVariables()
+	m.Run()
+}
