@@ -57,11 +57,11 @@ var doctorCases = []struct {
 		"arrival", "arrive at the anchor address 198.51.100.7, which is on no interface", "ip address add 198.51.100.7/16 dev eth0",
 	},
 	{
-		"a stats socket under another name", func(p *doctorTest) { p.edit(`haproxy\.sock`, "admin.sock") },
+		"a stats socket under another name", func(p *doctorTest) { p.nameWrongSocket(filepath.Join(p.lb1.Dir, "admin.sock")) },
 		"check haproxy", "stats socket .*/admin.sock: .*: restart HAProxy", "grep -r 'stats socket' /etc/haproxy",
 	},
 	{
-		"a stats socket in a directory that RHEL lacks", func(p *doctorTest) { p.edit(`socket: .*haproxy\.sock`, "socket: /missing/stats") },
+		"a stats socket in a directory that RHEL lacks", func(p *doctorTest) { p.nameWrongSocket("/missing/stats") },
 		"check haproxy", "a full HAProxy looks hung", "socket: /var/lib/haproxy/stats` in buoy.yaml",
 	},
 	{

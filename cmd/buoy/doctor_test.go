@@ -21,6 +21,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -102,6 +103,17 @@ func (p *doctorTest) edit(pattern, by string) {
 		p.Fatalf("no %s in\n%s", pattern, old)
 	}
 	p.write("buoy.yaml", edited, 0o600)
+}
+
+// nameWrongSocket puts a stats socket that does not exist into lb1's configuration, so that the doctor finds no HAProxy.
+func (p *doctorTest) nameWrongSocket(path string) {
+	p.Helper()
+	check := healthcheck.NewHAProxy(path, "", 0)
+	defer check.Close()
+	if pid := check.Check(p.Context()).Process; pid != 0 {
+		p.Skipf("the doctor would examine this machine's own HAProxy, process %d; stop haproxy.service to run this test", pid)
+	}
+	p.edit(`socket: .*haproxy\.sock`, "socket: "+path)
 }
 
 // examine runs `buoy doctor` on lb1 and returns the problems and warnings.

@@ -330,6 +330,8 @@ func cmdNotify(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Check(err)
 		ts.Defer(func() { _ = c.Close() }) // again, perhaps
 		ts.Setenv("NOTIFY_SOCKET", path)
+		// The daemon would otherwise ask the real systemd about the unit in which the tests run.
+		ts.Setenv("DBUS_SYSTEM_BUS_ADDRESS", "unix:path="+ts.MkAbs("no-bus"))
 		w.manager = c
 		return
 	}
