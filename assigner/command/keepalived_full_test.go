@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -117,12 +118,17 @@ func oldSetup(t *testing.T) (cloud *dotest.Server, dir string) {
 	return cloud, dir
 }
 
+// self returns a copy of this test's program. The modes of the original and its directory depend on the umask of the go command.
 func self(t *testing.T) string {
 	t.Helper()
-	path, err := os.Executable()
+	program, err := os.ReadFile("/proc/self/exe")
 	if err != nil {
 		t.Fatal(err)
 	}
+	path := filepath.Join(t.TempDir(), "self")
+	syscall.ForkLock.RLock() // A child of another test would inherit the open file, which then could not be executed.
+	defer syscall.ForkLock.RUnlock()
+	testutil.WriteFile(t, path, string(program), 0o755)
 	return path
 }
 

@@ -21,6 +21,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	testutil.UseCommonUmask()
 	if filepath.Base(os.Args[0]) == "assign-ip" {
 		blogAssignIP()
 		return

@@ -84,8 +84,7 @@ func (p *doctorTest) reset() {
 func (p *doctorTest) write(name, text string, mode os.FileMode) string {
 	p.Helper()
 	path := filepath.Join(p.lb1.Dir, name)
-	p.must(os.WriteFile(path, []byte(text), mode))
-	p.must(os.Chmod(path, mode))
+	testutil.WriteFile(p.T, path, text, mode)
 	return path
 }
 

@@ -39,6 +39,7 @@ func TestScripts(t *testing.T) { runScripts(t, "testdata") }
 func runScripts(t *testing.T, dir string) {
 	t.Helper()
 	web, public := testutil.FreePort(t).Port(), testutil.FreePort(t).Port() // the same for all nodes, as on real machines
+	testutil.UseCommonUmask()
 	haproxy := testutil.HAProxyPath(t)
 	testscript.Run(t, testscript.Params{
 		Dir: dir,

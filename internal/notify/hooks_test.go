@@ -21,6 +21,7 @@ import (
 
 func TestMain(m *testing.M) {
 	testutil.UnsetProxyVariables()
+	testutil.UseCommonUmask()
 	goleak.VerifyTestMain(m)
 }
 

@@ -3,6 +3,7 @@ package testutil
 import (
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -27,3 +28,7 @@ func UnsetProxyVariables() {
 		_ = os.Unsetenv(name) // It cannot fail on Linux.
 	}
 }
+
+// UseCommonUmask sets the umask of the whole test process to 022. It is for tests in which buoy judges the modes of files and
+// directories that t.TempDir or a script has made.
+func UseCommonUmask() { syscall.Umask(0o022) }

@@ -8,5 +8,6 @@ import (
 
 func TestMain(m *testing.M) {
 	testutil.UnsetProxyVariables()
+	testutil.UseCommonUmask()
 	m.Run()
 }

@@ -109,9 +109,7 @@ func (f *fakeMachine) path(name string) string { return filepath.Join(f.dir, nam
 
 func (f *fakeMachine) write(name, text string) {
 	f.t.Helper()
-	if err := os.WriteFile(f.path(name), []byte(text), 0o640); err != nil {
-		f.t.Fatal(err)
-	}
+	testutil.WriteFile(f.t, f.path(name), text, 0o640)
 }
 
 // read returns the text of a file; "" if it is missing.

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestTODOsOfHooks converts lines in which SCRIPT is a script in a folder whose name has HAProxy in it.
@@ -49,9 +51,7 @@ func TestTODOsOfHooks(t *testing.T) {
 			if err := os.MkdirAll(dir, 0o755); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(script, []byte("#!/bin/sh\n"+expand(c.script)), 0o755); err != nil {
-				t.Fatal(err)
-			}
+			testutil.WriteFile(t, script, "#!/bin/sh\n"+expand(c.script), 0o755)
 			r, err := Convert(writeConf(t, "vrrp_instance V {\n"+expand(c.lines)+"\n}\n"), Options{Host: "lb1"})
 			if err != nil {
 				t.Fatal(err)
