@@ -14,6 +14,7 @@ import (
 // where it is, and no daemon may restart.
 func TestHistoryOfTokens(t *testing.T) {
 	s := newLossScene(t, false)
+	s.awaitGreen() // The first bridge needs a moment to notice that the others are set up too.
 	lb1 := s.machines[0]
 	const process = "systemctl show --property MainPID buoy"
 	before := lb1.run(process)
