@@ -104,10 +104,9 @@ func TestE2ESixtyReloadsUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	var last int
 	o.undisturbed(func() {
 		for range 60 {
-			last = h.reload(h.reloadMaster)
+			h.reload(h.reloadMaster)
 		}
 		close(stop)
 		clients.Wait()
@@ -116,7 +115,10 @@ func TestE2ESixtyReloadsUnderLoad(t *testing.T) {
 	if served.Load() == 0 {
 		t.Error("there was no load")
 	}
-	h.signal(last, syscall.SIGKILL) // the check has followed
+	o.awaitCurrentWorker()
+	// A signal that was repeated for a slow master may still cause another reload. HAProxy would then survive the end of this
+	// worker, but no worker survives the master.
+	h.signal(h.cmd.Process.Pid, syscall.SIGKILL)
 	o.dies()
 }
 
@@ -137,7 +139,7 @@ func TestReloadsInOtherModes(t *testing.T) {
 				})
 			}
 		})
-		h.signal(h.worker(), syscall.SIGKILL)
+		h.signal(o.awaitCurrentWorker(), syscall.SIGKILL)
 		o.dies()
 	})
 	t.Run("-Ws", func(t *testing.T) {
