@@ -30,8 +30,7 @@ type RaftTransport interface {
 	raft.WithClose
 }
 
-// Transport returns the constructor of a raft transport over layer. logger must not be nil.
-// If logger is nil, the transport logs nothing.
+// Transport returns the constructor of a raft transport over layer. If logger is nil, the transport logs nothing.
 func Transport(layer raft.StreamLayer, logger hclog.Logger) func(raft.ServerAddressProvider) RaftTransport {
 	if logger == nil {
 		logger = hclog.NewNullLogger()

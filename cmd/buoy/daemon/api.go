@@ -87,7 +87,8 @@ func (a nodeAPI) Alive() bool { return a.node.Alive() }
 
 // Status returns the leader's view, or this node's own view with a warning if the leader does not answer.
 func (a nodeAPI) Status(ctx context.Context) view.Status {
-	isForming := a.WaitingFor() != "" || a.entering.Load() > 0 // This comes first, or the view might be older than the cluster.
+	// isForming is read before the view. Otherwise a node that joins in between would seem to be neither forming nor a member.
+	isForming := a.WaitingFor() != "" || a.entering.Load() > 0
 	s := a.fetchLeaderView(ctx)
 	s.IsForming = isForming
 	if s.Raft.Leader != "" && s.IsUnreached() && time.Since(a.startedAt) > startNoticeDelay {
