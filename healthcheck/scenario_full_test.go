@@ -115,7 +115,7 @@ func TestE2ESixtyReloadsUnderLoad(t *testing.T) {
 	if served.Load() == 0 {
 		t.Error("there was no load")
 	}
-	o.awaitCurrentWorker()
+	testutil.Eventually(t, "the check knows the current worker", func() bool { return o.status().Process == h.worker() })
 	// A signal that was repeated for a slow master may still cause another reload. HAProxy would then survive the end of this
 	// worker, but no worker survives the master.
 	h.signal(h.cmd.Process.Pid, syscall.SIGKILL)
@@ -139,7 +139,9 @@ func TestReloadsInOtherModes(t *testing.T) {
 				})
 			}
 		})
-		h.signal(o.awaitCurrentWorker(), syscall.SIGKILL)
+		newest := h.workers[len(h.workers)-1]
+		testutil.Eventually(t, "the check knows the newest worker", func() bool { return o.status().Process == newest })
+		h.signal(newest, syscall.SIGKILL)
 		o.dies()
 	})
 	t.Run("-Ws", func(t *testing.T) {
