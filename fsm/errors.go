@@ -42,6 +42,7 @@ const (
 	RefusedAddressMoving RefusalKind = "address_moving" // init: the cloud is moving a floating IP
 	RefusedNameTaken     RefusalKind = "name_taken"     // join: Member has the name of the node
 	RefusedUnreachable   RefusalKind = "unreachable"    // join: the leader cannot reach the node at Member
+	RefusedStandbysFail  RefusalKind = "standbys_fail"  // drain, leave: no standby would serve the clients now, but one may recover
 	RefusedGivenUp       RefusalKind = "given_up"       // transfer: it was ordered, and the leader has given up the order
 )
 

@@ -18,7 +18,7 @@ type Request struct {
 	IP netip.Addr `json:"ip,omitzero"`
 	// For is how long a drain lasts. With 0, it lasts until an operator undrains the member.
 	For time.Duration `json:"for,omitempty"`
-	// Force drains a member even if no other member is eligible, or removes a member that still answers.
+	// Force drains a member even if no other member could serve its clients, or removes a member that still answers.
 	Force bool `json:"force,omitempty"`
 	// Leaving is set by a member that removes itself, by its ID, after it has moved its addresses.
 	Leaving bool `json:"leaving,omitempty"`
@@ -42,7 +42,7 @@ const (
 // RequestLimits says how long the leader may work on a request of each kind.
 var RequestLimits = map[RequestKind]time.Duration{
 	RequestTransfer: 30 * time.Second, // A slow cloud may have to be asked twice.
-	RequestDrain:    5 * time.Second,
+	RequestDrain:    25 * time.Second, // A standby may have to recover first.
 	RequestUndrain:  5 * time.Second,
 	RequestPause:    10 * time.Second, // A write may be waiting for its answer.
 	RequestResume:   5 * time.Second,

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -55,6 +56,24 @@ func (v *View) compareCertificates() {
 		report, service := *candidate.Report, *candidate.Report.Service // Edit copies: the caller owns the report.
 		service.Backends = append(slices.DeleteFunc(slices.Clone(service.Backends), isHTTPSPort), port)
 		report.Service, v.Members[i].Report = &service, &report
+	}
+}
+
+// countExpiredCertificates sets extraExpiredCertificates in each member. Only the difference between members counts, because all of
+// them may still have the certificate of a retired site.
+func (v *View) countExpiredCertificates() {
+	counts := map[int]int{} // by the index of the member
+	for i, candidate := range v.Members {
+		if service := candidate.reportedService(); service != nil && service.ExpiredCertificates != nil {
+			counts[i] = *service.ExpiredCertificates
+		}
+	}
+	fewest := math.MaxInt
+	for _, count := range counts {
+		fewest = min(fewest, count)
+	}
+	for i, count := range counts {
+		v.Members[i].extraExpiredCertificates = count - fewest
 	}
 }
 

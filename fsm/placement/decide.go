@@ -19,6 +19,8 @@ type Decision struct {
 	Verdicts []Verdict
 	// Successors lists the members that could take over the primary (first) address from its holder, best first.
 	Successors []Candidate
+	// Successions says who could take over each address, and why, in the order of View.Addresses.
+	Successions []Succession
 	// Entries contains the commands that the leader must commit to the Raft log, so that the next leader knows what this leader
 	// has observed. It is empty on a member that does not lead.
 	Entries []fsm.Command
@@ -32,6 +34,7 @@ func Decide(view View, now time.Time) Decision {
 	view.Members = slices.Clone(view.Members)
 	view.exemptFromVote()
 	view.compareCertificates()
+	view.countExpiredCertificates()
 	view.addComparison(now)
 	view = evaluateReach(view, now)
 	view.tolerateShortHangs(now)
@@ -40,6 +43,9 @@ func Decide(view View, now time.Time) Decision {
 	result := Decision{View: view, Placements: place(p), Verdicts: p.buildVerdicts(), now: now}
 	if len(view.Addresses) > 0 {
 		result.Successors = p.rankTargets(view.Addresses[0])
+	}
+	for _, addr := range view.Addresses {
+		result.Successions = append(result.Successions, p.assessSuccession(addr))
 	}
 	if view.Leader == view.Self {
 		result.Entries = slices.Concat(p.backendEntries(), probeRecordEntries(view), p.symptomEntries())

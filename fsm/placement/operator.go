@@ -68,16 +68,12 @@ func (d Decision) servesClients(addr Address) bool {
 	return !hasErrors && !mayBeUnreachable
 }
 
-// RefuseDrain reports whether a request to drain the member id should be refused, and why. It is refused if one of the member's
-// addresses would move to a balancer that clients cannot reach, while they can reach the member itself or another balancer.
+// RefuseDrain reports whether a drain of the member id would hand an address that it serves to a standby that is known to fail,
+// and names the fault of one standby. Successions has the full answer.
 func (d Decision) RefuseDrain(id string) (why fsm.Reason, refused bool) {
-	p := newPlacer(d.View, d.now)
-	for _, addr := range d.Addresses {
-		targets := p.rankTargets(addr)
-		if addr.Holder == id && len(targets) > 0 {
-			if why, refused := p.refuseUnreachable(addr, targets[0]); refused {
-				return why, true
-			}
+	for i, succession := range d.Successions {
+		if d.Addresses[i].Holder == id && succession.Obstacle == ObstacleFailing {
+			return succession.Faults[0], true
 		}
 	}
 	return fsm.Reason{}, false
@@ -93,12 +89,7 @@ func (p *placer) refuseUnreachable(addr Address, target Candidate) (why fsm.Reas
 	if !slices.ContainsFunc(p.Members, isMoreReachable) {
 		return fsm.Reason{}, false
 	}
-	for _, each := range p.addressesMovingWith(addr) {
-		if cause := each.Reach.Standings[target.Member.ID].Unreachable; cause != "" {
-			return fsm.Reason{Code: fsm.ReasonPubliclyUnreachable, Member: target.displayName(), Detail: cause}, true
-		}
-	}
-	return fsm.Reason{}, false
+	return p.describeUnreachable(addr, target), true
 }
 
 // EndRefusals returns the Raft commands that make the cluster forget every refusal by the cloud to assign ip to a member. The

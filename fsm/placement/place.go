@@ -32,10 +32,10 @@ type placer struct {
 	now time.Time
 	// original contains the addresses with their current holders, before place has reassigned any of them.
 	original []Address
-	// These maps cache the results of backendsInUse, compareService and unservedTraffic, which are the same for all addresses.
+	// These maps cache the results of backendsInUse, compareService and findUnserved, which are the same for all addresses.
 	usedBackends  map[servicePair][]fsm.Backend
 	comparisons   map[servicePair]serviceComparison
-	unservedSizes map[servicePair]int
+	unservedSizes map[servicePair]unservedBackends
 }
 
 // servicePair is the key for cached comparisons: the reports of a holder and of a standby on their HAProxy.
@@ -47,7 +47,7 @@ func newPlacer(view View, now time.Time) *placer {
 		View: view, now: now, original: view.Addresses,
 		usedBackends:  map[servicePair][]fsm.Backend{},
 		comparisons:   map[servicePair]serviceComparison{},
-		unservedSizes: map[servicePair]int{},
+		unservedSizes: map[servicePair]unservedBackends{},
 	}
 }
 
@@ -176,6 +176,9 @@ func (p *placer) considerStandbys(addr Address, holder Candidate, stay Placement
 			result.why.Holder = holder.displayName()
 			if failed := holder.Report.WorstCheck(); result.why.Code == fsm.ReasonDegraded {
 				result.why.Detail, result.why.CheckCause = failed.Name, failed.Cause
+				if result.why.Rank <= result.why.Over && holder.yieldsWithoutServers() {
+					result.why.CheckCause = fsm.CauseNoBackends // The lowered priority would not explain this move.
+				}
 			}
 			if result.why.Code == fsm.ReasonDegraded && holder.Report.OnlyHangs() {
 				result.why.Failure = fsm.Failure{Symptom: fsm.SymptomHang}

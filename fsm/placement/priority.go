@@ -97,6 +97,15 @@ func (c Candidate) canWrite() bool {
 // they raise the priority.
 func (c Candidate) priorityPenalty() int { return c.Member.Priority - c.effectivePriority() }
 
+// sumWeights returns what the member's health checks now add to its priority. Unlike the effective priority, the sum is not
+// limited to a range, so it shows a further failed check even on a member whose priority has already dropped to 1.
+func (c Candidate) sumWeights() (sum int) {
+	for _, check := range c.Report.Checks {
+		sum += check.Weight
+	}
+	return sum
+}
+
 // parseAddress returns the IP address and port of the member's daemon, which break ties between equal priorities. An invalid
 // address yields the zero AddrPort, which ranks lowest.
 func (c Candidate) parseAddress() netip.AddrPort {

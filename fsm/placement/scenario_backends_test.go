@@ -20,10 +20,12 @@ import (
 //	weightless=web                  only servers of weight 0 are up
 //	shut=web                        the backend's servers are in maintenance
 //	absent=web                      the configuration has no such backend
+//	count=1                         the configuration has this many backends; the default is 2
 //	unknown=web                     the backend's state is not known yet
 //	closed=443                      nothing listens on the port
 //	ports=80                        buoy.yaml lists only these ports
 //	certificate=valid               the state of the certificates: valid, unchecked, doubtful or expired
+//	expired=1                       clients get this many different expired certificates
 //	soft_weight=0                   the setting soft_weight; the default is -20
 //	unanswered=1                    this many of the test requests that the balancer sends to itself fail
 //	nothing                         no health-checked server works
@@ -40,9 +42,10 @@ func newService(check *fsm.Check, state string, options map[string]string) *fsm.
 	service := &fsm.Service{SoftWeight: weight, Stopped: state == "stopped", Overdue: state == "overdue", Empty: state == "empty"}
 	service.Starved, service.StarvingEnded = state == "starved", state == "fed"
 	service.Unanswered, _ = strconv.Atoi(options["unanswered"])
+	service.BackendCount, _ = strconv.Atoi(cmp.Or(options["count"], "2"))
 	service.Asked = options["unanswered"] != ""
 	if nothing := state == "nothing" || options["other"] == "nothing"; nothing || state == "monitor" {
-		check.OK, check.Warn, check.Weight, check.NoServer, check.AllServersDown = false, true, weight, nothing, nothing
+		check.OK, check.Warn, check.Weight, check.NoServer, check.AllServersDown = weight == 0, true, weight, nothing, nothing
 		service.Lowered, service.MonitorFails = true, state == "monitor"
 	}
 	if state == "other" || options["other"] != "" {
@@ -65,6 +68,9 @@ func newService(check *fsm.Check, state string, options map[string]string) *fsm.
 		}
 	}
 	service.Certificate = fsm.CertificateState(options["certificate"])
+	if count, err := strconv.Atoi(options["expired"]); err == nil {
+		service.ExpiredCertificates = &count
+	}
 	for port := range strings.SplitSeq(cmp.Or(options["ports"], "80,443"), ",") {
 		backend := fsm.Backend{State: fsm.BackendWorks, Proven: true}
 		// A real standby also marks port 443 as failing if its certificate is not known to be valid.

@@ -192,6 +192,7 @@ func (s *scenario) describePlacements() string {
 //	round lb2 standby=2 holder=0    lb2 sends requests to a client port of its own and of the holder; each result is
 //	                                0 (no connection), 1 (only a connection) or 2 (a good response)
 //	transfer [lb1]                  prints the target of an operator's transfer, or why the transfer is refused
+//	succession [ip=A]               prints who could take over, and what speaks against a planned move
 //	next [open=lb2] [at=lb1]        prints the next Step, given an unanswered move to lb2 and the cloud's answer "lb1"
 //
 // outsideCommand documents the commands for probes and for missing links or routes.
@@ -292,6 +293,9 @@ func (s *scenario) dispatchCommand(words, args []string, options map[string]stri
 		id, why := s.decide().ChooseTarget(s.addressWithReach(addr.IP), args[0])
 		s.shown[why.Code] = true
 		return fmt.Sprintf("transfer to %q (%s)\n", id, why), nil
+	case "succession":
+		i := slices.IndexFunc(s.view.Addresses, func(each Address) bool { return each.IP == addr.IP })
+		return s.describeSuccession(s.decide().Successions[i]), nil
 	case "next":
 		at, asked := options["at"]
 		target := s.decide().Placements[0].Member
@@ -300,6 +304,18 @@ func (s *scenario) dispatchCommand(words, args []string, options map[string]stri
 		return s.outsideCommand(words[0], args, options)
 	}
 	return "", err
+}
+
+func (s *scenario) describeSuccession(succession Succession) string {
+	text := fmt.Sprintf("targets %v, relay to %v", succession.Targets, succession.Ranking)
+	if why := succession.WhyFirst; why.Code != "" {
+		s.shown[why.Code] = true
+		text += fmt.Sprintf("; ahead of %s because %s", succession.Rival, why)
+	}
+	if succession.Obstacle != "" {
+		text += fmt.Sprintf("; obstacle: %s %v", succession.Obstacle, succession.Faults)
+	}
+	return text + "\n"
 }
 
 var stepNames = map[Step]string{StepRest: "rest", StepVerify: "ask the cloud", StepMove: "move", StepAdopt: "adopt the order", StepGiveUp: "give the order up"}

@@ -1,7 +1,10 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // addressesMovingWith returns all addresses that move when addr moves, including addr. Without `spread`, the primary address
@@ -21,6 +24,16 @@ func (p *placer) countUnreachable(addr Address, candidate Candidate) int {
 		n += boolToInt(each.Reach.Standings[candidate.Member.ID].Unreachable != "")
 	}
 	return n
+}
+
+// describeUnreachable returns why clients could not reach addr, or an address that moves with it, on candidate. The caller has
+// found with countUnreachable that they could not.
+func (p *placer) describeUnreachable(addr Address, candidate Candidate) fsm.Reason {
+	why := fsm.Reason{Code: fsm.ReasonPubliclyUnreachable, Member: candidate.displayName()}
+	for _, each := range p.addressesMovingWith(addr) {
+		why.Detail = cmp.Or(why.Detail, each.Reach.Standings[candidate.Member.ID].Unreachable)
+	}
+	return why
 }
 
 // findUnreachableAddress returns an address that clients cannot reach on the holder of addr, and that a move might make

@@ -88,7 +88,7 @@ func (p *placer) buildVerdicts() []Verdict {
 		if !holder.Reachable { // The last report of a member that no longer answers the leader is out of date.
 			continue
 		}
-		verdict.NoServer = slices.ContainsFunc(holder.Report.Checks, func(check fsm.Check) bool { return check.AllServersDown })
+		verdict.NoServer = holder.hasLostAllServers()
 		p.addServiceFaults(verdict, holder)
 		p.addHangs(verdict, addr, holder)
 		targets := p.rankTargets(addr)

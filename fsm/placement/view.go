@@ -27,6 +27,8 @@ type Candidate struct {
 	CaughtUp bool
 	// Drained is true if an operator has taken the member out of service with `buoy drain`.
 	Drained bool
+	// DrainEndsSoon is true if that drain ends by itself so soon that an operator's command should wait for it.
+	DrainEndsSoon bool
 	// LostAt is when a majority of the members agreed that this member had stopped answering. It is zero if there is no such
 	// agreement.
 	LostAt time.Time
@@ -59,6 +61,9 @@ type Candidate struct {
 	hungCheck *fsm.Check
 	// hungAt is when the holder's balancer began to hang. It is zero if the member is not a holder or does not hang.
 	hungAt time.Time
+	// extraExpiredCertificates is how many more expired certificates the member serves than the member with the fewest. It is 0
+	// if the member does not report their number.
+	extraExpiredCertificates int
 }
 
 // Address is the current state and recent history of one floating IP, as input to Decide. LoggedAddress builds it.

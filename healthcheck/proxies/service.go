@@ -48,7 +48,13 @@ func (h *History) partitionByUse(demand fsm.Demand, now time.Time) (used, others
 
 // Service returns the facts about the backends. The caller adds the facts about the ports, the process and the monitor URL.
 func (h *History) Service(demand fsm.Demand, now time.Time) fsm.Service {
-	s := fsm.Service{Empty: h.pid != 0 && !slices.ContainsFunc(h.backends, (*backendHistory).servesClients)}
+	var s fsm.Service
+	for _, b := range h.backends {
+		if b.servesClients() {
+			s.BackendCount++
+		}
+	}
+	s.Empty = h.pid != 0 && s.BackendCount == 0
 	used, others := h.partitionByUse(demand, now)
 	for _, b := range used {
 		facts := b.collectFacts(now)

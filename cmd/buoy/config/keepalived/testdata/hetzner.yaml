@@ -20,6 +20,6 @@ checks:
     haproxy:                        # also detects hangs, and checks 5 times a second (hetzner.conf:1)
       # TODO: the URL of a monitor-uri. For it and the stats socket: /usr/share/doc/buoy/examples/haproxy.cfg
       monitor: ""
-    weight: 2                       # a dead HAProxy only lowers the priority; without a weight the address moves
+    weight: 2                       # with a weight, a dead HAProxy is no FAULT, but the address still moves
 
 # Not needed here: virtual_router_id (hetzner.conf:10)
