@@ -1,9 +1,8 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
-	"net/netip"
+	"fmt"
 	"slices"
 	"time"
 
@@ -15,9 +14,10 @@ import (
 // Drain takes the member called name out of service for d, which is MinDrain to MaxDrain, or until Undrain if d is 0.
 // It returns when that is committed, and does not wait for the move that may follow. Draining again replaces the end.
 //
-// A drain that would leave no eligible member, or no balancer with room for the address, is refused unless force is set. The
-// address then stays where it is. The error is a *fsm.RefusedError, or a *fsm.NotLeaderError if another node must be asked. After
-// any other error the member may be drained or not.
+// Unless force is set, a drain is refused if it would leave no eligible member, if no balancer has room for an address, or if the
+// member serves clients that its successor is known to fail. Drain first waits up to 20 s for such a standby to recover. The error
+// is a *fsm.RefusedError, or a *fsm.NotLeaderError if another node must be asked. After any other error the member may be drained
+// or not.
 func (n *Node) Drain(ctx context.Context, name string, d time.Duration, force bool) error {
 	m, err := n.findMember(name)
 	switch {
@@ -28,6 +28,11 @@ func (n *Node) Drain(ctx context.Context, name string, d time.Duration, force bo
 	case d != 0 && (d < MinDrain || d > MaxDrain):
 		return fsm.Refusef("a drain for %v; allowed: %v to %v, or no time limit", d, MinDrain, MaxDrain)
 	}
+	return retryUntilStandbyServes(ctx, func() error { return n.commitDrain(ctx, m, d, force) })
+}
+
+// commitDrain validates and commits one drain at a time, so that two drains cannot rely on each other's member.
+func (n *Node) commitDrain(ctx context.Context, m fsm.Member, d time.Duration, force bool) error {
 	n.draining.Lock()
 	defer n.draining.Unlock()
 	if !force {
@@ -52,8 +57,8 @@ func (n *Node) Undrain(ctx context.Context, name string) error {
 	return n.commitCommand(ctx, fsm.Command{Undrain: &fsm.Undrain{Member: m.ID}})
 }
 
-// validateDrain returns an error if no member would be eligible with m drained, if no balancer has room for an
-// address of m, or if clients would reach no eligible member.
+// validateDrain returns a refusal if no member would be eligible with m drained, or if placement has a lasting obstacle to moving an
+// address of m. A spare that is merely unavailable is no reason to refuse: the address stays on m until that spare has started.
 func (l *loop) validateDrain(m fsm.Member) error {
 	if err := l.requireInformedLeader(); err != nil {
 		return err
@@ -63,47 +68,25 @@ func (l *loop) validateDrain(m fsm.Member) error {
 		return nil // only the end of the drain changes
 	}
 	d := l.decide(r)
-	if why, refused := d.RefuseDrain(m.ID); refused {
-		return fsm.Refusef("with %s drained, the address would move, and %s; repair that first, or use --force to drain %[1]s anyway", m.Name, why)
+	s := view.Status{Addresses: make([]view.Address, len(d.Addresses))}
+	for i, a := range d.Addresses {
+		s.Addresses[i] = view.Address{IP: a.IP, Succession: view.NewSuccession(d.Successions[i])}
 	}
-	for _, c := range d.Members {
-		c.Drained = c.Drained || c.Member.ID == m.ID
-		if ok, _ := placement.Eligible(c); ok {
-			return l.requireSpare(d, r, m)
-		}
-	}
-	return fsm.Refusef("with %s drained, no member would be eligible: use --force to drain it anyway; the address then stays where it is", m.Name)
-}
-
-// requireSpare returns a refusal if m holds an address for which no other balancer has room. During a pause the
-// address stays anyway, and a move in progress may be about to make room, so neither case is refused.
-func (l *loop) requireSpare(d placement.Decision, r reading, m fsm.Member) error {
-	if d.Paused || slices.ContainsFunc(d.Addresses, func(a placement.Address) bool { return a.Moving }) {
-		return nil
-	}
-	for _, a := range d.Addresses {
-		if _, why := d.ChooseTarget(a, ""); a.Holder == m.ID && why.Code == fsm.ReasonNoOther && !l.mayGetRoom(r, m, a.IP) {
-			return fsm.Refusef("no other balancer has room for %s: add one, or use --force to drain %s anyway; the address then stays where it is", a.IP, m.Name)
-		}
+	ip := s.FindObstacle(m.Name)
+	isOtherEligible := slices.ContainsFunc(d.Members, func(c placement.Candidate) bool {
+		return c.Member.ID != m.ID && d.IsEligible(c.Member.ID)
+	})
+	switch obstacle := ip.Succession.Obstacle; {
+	case !isOtherEligible && (obstacle == placement.ObstacleFailing || obstacle == placement.ObstacleUnavailable):
+		fact := fmt.Sprintf("with %s drained, no member would be eligible, because %s", m.Name, ip.Succession.Reason)
+		return fsm.Refuse(fsm.RefusedStandbysFail, "", fact, ": use --force to drain it anyway; the address then stays where it is")
+	case !isOtherEligible:
+		return fsm.Refusef("with %s drained, no member would be eligible: use --force to drain it anyway; the address then stays where it is", m.Name)
+	case obstacle == placement.ObstacleFailing:
+		advice := fmt.Sprintf("; repair that first, or use --force to drain %s anyway", m.Name)
+		return fsm.Refuse(fsm.RefusedStandbysFail, "", ip.DescribeFailingStandbys(), advice)
+	case obstacle == placement.ObstacleNoRoom && !d.Paused: // During a pause, the address stays anyway.
+		return fsm.Refusef("no other balancer has room for %s: add one, or use --force to drain %s anyway; the address then stays where it is", ip.IP, m.Name)
 	}
 	return nil
-}
-
-// mayGetRoom reports whether the balancers other than m would have room for all addresses of the family of ip, if they were
-// healthy. Their health does not count, because it may change in a moment, as it does after a restart of HAProxy.
-func (l *loop) mayGetRoom(r reading, m fsm.Member, ip netip.Addr) bool {
-	room := 0
-	for id, other := range r.state.Members {
-		drain, isDrained := r.state.Drains[id]
-		isInService := !isDrained || view.DrainEndsSoon(r.now, view.TimeOrNil(drain.Until))
-		if id != m.ID && other.Role == fsm.RoleBalancer && isInService {
-			room += cmp.Or(l.cfg.MaxPerInstance, len(l.cfg.FloatingIPs))
-		}
-	}
-	for _, each := range l.cfg.FloatingIPs {
-		if each.Is4() == ip.Is4() {
-			room--
-		}
-	}
-	return room >= 0
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/election"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // reading is what raft and the log say at one moment. A step reads them once, so that its decision and its status agree with each
@@ -87,7 +88,9 @@ func (n *Node) loggedCandidate(s raft.Server, r reading) placement.Candidate {
 	}
 	c := placement.Candidate{Member: m, Voter: s.Suffrage == raft.Voter, Reachable: logged && r.leaderID != "", CaughtUp: true}
 	c.Faults, c.Excuse = r.state.Faults(m.Name, r.now), r.state.Excuses[id]
-	_, c.Drained = r.state.Drains[id]
+	if drain, isDrained := r.state.Drains[id]; isDrained {
+		c.Drained, c.DrainEndsSoon = true, view.DrainEndsSoon(r.now, view.TimeOrNil(drain.Until))
+	}
 	if report, ok := r.state.Reports[id]; ok {
 		c.Report = &report
 	}

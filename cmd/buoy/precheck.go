@@ -5,15 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
-	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/fsm/placement"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -32,13 +29,14 @@ const (
 
 // obstacle is a reason why a command cannot succeed now. The zero value means that there is none.
 type obstacle struct {
-	text    string        // the reason, and what to do if it lasts
-	awaited string        // what the command waits for; "" if the wait is too short to mention
-	timeout time.Duration // how long the command waits
+	text       string        // the reason, and what to do if it lasts
+	awaited    string        // what the command waits for; "" if the wait is too short to mention
+	timeout    time.Duration // how long the command waits
+	isOptional bool          // the command goes ahead after the timeout, instead of failing
 }
 
-// waitOutObstacles polls the status until find returns no obstacle, and returns that status. If an obstacle outlasts its timeout,
-// the error has its text.
+// waitOutObstacles polls the status until find returns no obstacle, and returns that status. If an obstacle that is not optional
+// outlasts its timeout, the error has its text.
 func waitOutObstacles(ctx context.Context, progress io.Writer, get statusFunc, find func(view.Status) obstacle) (view.Status, error) {
 	began := time.Now()
 	var last obstacle
@@ -49,13 +47,14 @@ func waitOutObstacles(ctx context.Context, progress io.Writer, get statusFunc, f
 			return s, err
 		}
 		found := find(s)
-		if found != last {
+		if found.timeout != last.timeout { // The wait does not start again merely because the text has changed.
 			last, since = found, time.Now()
 		}
+		isOver := time.Since(since) >= found.timeout || time.Since(began) >= recoveryTimeout
 		switch {
-		case found == obstacle{}:
+		case found == obstacle{}, isOver && found.isOptional:
 			return s, nil
-		case time.Since(since) >= found.timeout, time.Since(began) >= recoveryTimeout:
+		case isOver:
 			return s, errors.New(found.text)
 		case time.Since(began) >= time.Second && found.awaited != "" && found.awaited != announced:
 			output.Progress(progress, "waiting up to %.0f s for %s", found.timeout.Seconds(), found.awaited)
@@ -97,8 +96,8 @@ func findMembershipObstacle(s view.Status) obstacle {
 	return obstacle{}
 }
 
-// checkMayLeave returns an error if the status shows that this node cannot leave. The daemon would find that out only
-// after it has handed over.
+// checkMayLeave returns an error if the status shows that this node cannot leave. The daemon would find out most
+// reasons only after it has handed over.
 func checkMayLeave(ctx context.Context, progress io.Writer, get statusFunc) error {
 	if _, err := waitOutObstacles(ctx, progress, get, findLeaveObstacle); err != nil {
 		return fmt.Errorf("this node cannot leave, and nothing was changed: %w", err)
@@ -110,58 +109,51 @@ func checkMayLeave(ctx context.Context, progress io.Writer, get statusFunc) erro
 func findLeaveObstacle(s view.Status) obstacle {
 	own, _ := s.Own()
 	voters, up := s.Raft.Voters-1, s.Raft.Quorum+s.Raft.Tolerates-1 // without this node, if it votes
-	switch stranded := findStranded(s, s.Self); {
+	ip := s.FindObstacle(s.Self)
+	switch {
 	case len(s.Members) == 1:
 		return obstacle{} // The daemon refuses the last member at once.
 	case s.Raft.Leader == "":
 		return obstacle{text: `the cluster has no leader; "buoy status" says what to do`, awaited: "the cluster to elect a leader", timeout: recoveryTimeout}
 	case s.Paused != nil && s.Holds(own):
 		return obstacle{text: `it holds an address, and the cluster is paused; run "buoy resume" first`, timeout: statusLagTimeout}
-	case stranded.IsValid():
-		return newNoSpareObstacle(stranded, findUnavailableSpare(s, s.Self, stranded))
+	case ip.Succession.Obstacle == placement.ObstacleNoRoom, ip.Succession.Obstacle == placement.ObstacleUnavailable:
+		return newNoSpareObstacle(ip)
+	case ip.Succession.Obstacle == placement.ObstacleFailing:
+		return newFailingObstacle(ip, ip.AdviseOnFailingStandbys())
 	case own.Voter && voters > 0 && up <= voters/2:
 		return obstacle{
 			text:    fmt.Sprintf(`the others would have no quorum, with %d of %d up; start the missing members, or "buoy remove" them`, up, voters),
 			awaited: "the missing members, which the quorum needs", timeout: restartTimeout,
 		}
+	case ip.Succession.Obstacle == placement.ObstacleUnchecked:
+		return newUncheckedObstacle(ip)
 	}
 	return obstacle{}
 }
 
-// newNoSpareObstacle returns the obstacle that no balancer can take over ip. spare is the result of findUnavailableSpare.
-func newNoSpareObstacle(ip netip.Addr, spare string) obstacle {
-	text := fmt.Sprintf(`no other balancer can take over %s; add one, or repair one that "buoy status" shows as unavailable`, ip)
-	if spare == "" {
+// newNoSpareObstacle returns the obstacle that no balancer can take over ip now.
+func newNoSpareObstacle(ip view.Address) obstacle {
+	text := fmt.Sprintf(`no other balancer can take over %s; add one, or repair one that "buoy status" shows as unavailable`, ip.IP)
+	if ip.Succession.Obstacle == placement.ObstacleNoRoom {
 		return obstacle{text: text, timeout: statusLagTimeout}
 	}
-	return obstacle{text: text, awaited: fmt.Sprintf("%s to be able to take over %s", spare, ip), timeout: recoveryTimeout}
-}
-
-// findStranded returns an address of holder that no other member can take over, or the zero Addr if there is none.
-func findStranded(s view.Status, holder string) netip.Addr {
-	for _, a := range s.Addresses {
-		canTakeOver := func(m view.Member) bool { return m.ID != holder && (m.Eligible || m.CatchingUp) && hasRoom(s, m, a.IP) }
-		if a.Holder == holder && !slices.ContainsFunc(s.Members, canTakeOver) {
-			return a.IP
-		}
+	return obstacle{
+		text:    fmt.Sprintf("no other balancer can take over %s, because %s; repair that first", ip.IP, ip.Succession.Reason),
+		awaited: fmt.Sprintf("a standby to be able to take over %s", ip.IP), timeout: recoveryTimeout,
 	}
-	return netip.Addr{}
 }
 
-// findUnavailableSpare returns the name of a balancer that could take over the stranded address ip once it has recovered, as it
-// does after a restart. It returns "" if only an operator can make room for ip.
-func findUnavailableSpare(s view.Status, holder string, ip netip.Addr) string {
-	for _, m := range s.Members {
-		isInService := m.Drain == nil || view.DrainEndsSoon(s.Time, m.Drain.Until)
-		if m.ID != holder && m.Role == fsm.RoleBalancer && isInService && hasRoom(s, m, ip) {
-			return m.ID
-		}
+// newFailingObstacle returns the obstacle that the standbys are known to fail the clients of ip. advice follows that fact.
+func newFailingObstacle(ip view.Address, advice string) obstacle {
+	return obstacle{
+		text:    ip.DescribeFailingStandbys() + advice,
+		awaited: "a standby to recover: " + ip.Succession.Reason, timeout: view.StandbyRecoveryTimeout,
 	}
-	return ""
 }
 
-// hasRoom reports whether the cloud lets m have ip in addition to the addresses that stay there.
-func hasRoom(s view.Status, m view.Member, ip netip.Addr) bool {
-	isInTheWay := func(a view.Address) bool { return a.Holder == m.ID && a.Moving == nil && a.IP.Is4() == ip.Is4() }
-	return clouds.Of(m.Provider).MaxPerInstance == 0 || !slices.ContainsFunc(s.Addresses, isInTheWay)
+// newUncheckedObstacle returns the obstacle that the successor for ip is still being checked. It only delays a command, so that a
+// standby that was restarted with a broken configuration is found out before it gets the address.
+func newUncheckedObstacle(ip view.Address) obstacle {
+	return obstacle{awaited: "the health checks of " + ip.Succession.To, timeout: restartTimeout, isOptional: true}
 }

@@ -40,7 +40,7 @@ const (
 	admitTimeout     = 45 * time.Second
 	initTimeout      = 45 * time.Second // the cloud may be slow to name the holders
 	localJoinTimeout = 2 * time.Minute
-	leaveTimeout     = 75 * time.Second
+	leaveTimeout     = 95 * time.Second
 	reloadTimeout    = 10 * time.Second // the files may be on a busy disk
 )
 

@@ -47,6 +47,8 @@ type Address struct {
 	Pinned *Pin `json:"pinned"`
 	// Wait is missing unless the address waits for a move, or for the return of a member that outranks its holder.
 	Wait *Wait `json:"wait,omitempty"`
+	// Succession is missing without a leader.
+	Succession *Succession `json:"succession,omitempty"`
 	// CutOff says why clients do not reach the holder; it is empty if they do, as far as is known.
 	CutOff string `json:"cut_off,omitempty"`
 	// ServedBy is the best standby that serves what the holder's clients miss. It is missing if there is none.

@@ -1,10 +1,6 @@
 package view
 
-import (
-	"cmp"
-	"fmt"
-	"slices"
-)
+import "fmt"
 
 // Successor is the first member to take over, and the reason why it is the first.
 type Successor struct {
@@ -19,12 +15,7 @@ func (s Status) findSuccessor() *Successor {
 		return nil
 	}
 	first, _ := s.Member(s.Successors[0])
-	var others []Member
-	for _, name := range s.Successors[1:] {
-		m, _ := s.Member(name)
-		others = append(others, m)
-	}
-	why := fmt.Sprintf("priority %d, %s", first.EffectivePriority, describeWhyFirst(first, others))
+	why := fmt.Sprintf("priority %d, %s", first.EffectivePriority, s.describeWhyFirst(first))
 	switch {
 	case s.Paused != nil:
 		why += ". It does not take over during the pause"
@@ -34,18 +25,16 @@ func (s Status) findSuccessor() *Successor {
 	return &Successor{ID: first.ID, Reason: why}
 }
 
-// describeWhyFirst returns the reason why next comes before others, which are sorted best first.
-func describeWhyFirst(next Member, others []Member) string {
-	if len(others) == 0 {
-		return "the only other eligible member"
-	}
-	second := slices.MaxFunc(others, func(a, b Member) int { return cmp.Compare(a.EffectivePriority, b.EffectivePriority) })
+// describeWhyFirst returns why first comes before the other successors.
+func (s Status) describeWhyFirst(first Member) string {
+	rival, hasRival := s.Member(s.Rival)
 	switch {
-	case next.EffectivePriority > second.EffectivePriority:
+	case !hasRival:
+		return "the only other eligible member"
+	case first.EffectivePriority > rival.EffectivePriority:
 		return "the highest of the other eligible members"
-	case next.EffectivePriority < second.EffectivePriority, second.PublicFault != next.PublicFault, second.Damped != next.Damped,
-		!slices.Equal(second.Lacks, next.Lacks):
-		return "ahead of " + second.ID + ", which has had problems" // The findings name them.
+	case s.WhyFirst.Code != "":
+		return fmt.Sprintf("ahead of %s because %s", rival.ID, s.WhyFirst)
 	}
-	return "the same as " + second.ID
+	return "the same as " + rival.ID
 }

@@ -89,6 +89,11 @@ type Internal struct {
 	// Successors are the members that would get the first address if its holder failed now, best first; empty without a
 	// leader.
 	Successors []string
+	// Rival and WhyFirst explain the order of the Successors, as in placement.Succession.
+	Rival    string
+	WhyFirst fsm.Reason
+	// HasFullStandby says that an eligible member is not a successor, because it has no room for the first address.
+	HasFullStandby bool
 	// Reason is why the first address is where it is; zero except at the leader.
 	Reason fsm.Reason
 	// History has the past moves of the addresses, oldest first.

@@ -48,7 +48,7 @@ func Faults(now time.Time, provider string) map[string]view.Status {
 func newHealthyStatus(now time.Time, provider string) view.Status {
 	s := Status(now)
 	s.Members = nil
-	s.Successors = []string{"lb2", "lb3"}
+	s.Successors, s.Rival = []string{"lb2", "lb3"}, "lb3"
 	for i, state := range []view.MemberState{view.StateMaster, view.StateBackup, view.StateBackup} {
 		name := fmt.Sprintf("lb%d", i+1)
 		m := view.NewMember(fsm.Member{

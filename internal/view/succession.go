@@ -1,0 +1,110 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/fsm/placement"
+)
+
+// StandbyRecoveryTimeout is how long a drain or a leave waits for a failing standby to recover before it is refused.
+const StandbyRecoveryTimeout = 20 * time.Second
+
+// Succession says who could take over an address. It is the JSON of placement.Succession.
+type Succession struct {
+	// From is the member that holds the address or, during a move, receives it. To would take over from that member; it is empty if
+	// no member could.
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Ranking lists the eligible members in the order in which the bridge uses them.
+	Ranking []string `json:"ranking"`
+	// Obstacle says what speaks against a drain or a leave of From, and Reason names the faults of the standbys. Each is missing if
+	// there is none.
+	Obstacle placement.Obstacle `json:"obstacle,omitempty"`
+	Reason   string             `json:"reason,omitempty"`
+}
+
+// NewSuccession returns the status entry for placement's answer.
+func NewSuccession(answer placement.Succession) *Succession {
+	var faults []string
+	for _, fault := range answer.Faults {
+		faults = append(faults, fault.String())
+	}
+	s := &Succession{
+		From: answer.Holder, Ranking: append([]string{}, answer.Ranking...), Obstacle: answer.Obstacle, Reason: strings.Join(faults, ", and "),
+	}
+	if len(answer.Targets) > 0 {
+		s.To = answer.Targets[0]
+	}
+	return s
+}
+
+// AddSuccessions adds who could take over each address. all is in the order of s.Addresses.
+func (s *Status) AddSuccessions(all []placement.Succession) {
+	for i, answer := range all {
+		s.Addresses[i].Succession = NewSuccession(answer)
+	}
+	if len(all) > 0 {
+		s.Successors, s.Rival, s.WhyFirst = all[0].Targets, all[0].Rival, all[0].WhyFirst
+		s.HasFullStandby = slices.ContainsFunc(all[0].Faults, func(why fsm.Reason) bool { return why.Code == fsm.ReasonFull })
+	}
+}
+
+// obstaclesBySeverity lists the obstacles from the least to the most lasting.
+var obstaclesBySeverity = []placement.Obstacle{
+	placement.ObstacleUnchecked, placement.ObstacleUnavailable, placement.ObstacleFailing, placement.ObstacleNoRoom,
+}
+
+// FindObstacle returns the address of member that has the most lasting obstacle to a planned move. The Succession of the result is
+// never nil, and has no Obstacle if nothing speaks against moving all addresses of member.
+func (s Status) FindObstacle(member string) Address {
+	severity := func(ip Address) int { return slices.Index(obstaclesBySeverity, ip.Succession.Obstacle) }
+	worst := Address{Succession: &Succession{}}
+	for _, ip := range s.Addresses {
+		if ip.Succession == nil && s.Raft.Leader != "" && s.Next == nil { // A leader of an older release sends only Next.
+			ip.Succession = &Succession{From: ip.Holder, Obstacle: placement.ObstacleNoRoom}
+		}
+		if ip.Succession != nil && ip.Succession.From == member && severity(ip) > severity(worst) {
+			worst = ip
+		}
+	}
+	return worst
+}
+
+// DescribeFailingStandbys returns the fact that the standbys would fail the clients of ip, with their faults.
+func (ip Address) DescribeFailingStandbys() string {
+	return fmt.Sprintf("no standby can serve the clients of %s, because %s", ip.IP, ip.Succession.Reason)
+}
+
+// AdviseOnFailingStandbys returns the advice that follows DescribeFailingStandbys when a member may not leave.
+func (ip Address) AdviseOnFailingStandbys() string {
+	if ip.Succession.To == "" {
+		return "; repair that first" // A member cannot leave while it has an address, and even a forced drain would not move it.
+	}
+	return `; repair that, or move the address anyway with "buoy drain --force" before you leave`
+}
+
+// RankForRelay returns the members to which the bridge on this node should relay clients, best first. The list may include this
+// node, and may name a member twice. It is empty without a leader.
+func (s Status) RankForRelay() (names []string) {
+	var ip Address // the first address of this node, or else the first address
+	for i, each := range s.Addresses {
+		if i == 0 || (each.Holder == s.Self && ip.Holder != s.Self) {
+			ip = each
+		}
+	}
+	if ip.Succession != nil {
+		return ip.Succession.Ranking
+	}
+	// A leader of an older release sends no ranking. During a move, its Next is the successor of the move's target.
+	if ip.Moving != nil {
+		names = append(names, ip.Moving.To)
+	}
+	if s.Next != nil {
+		names = append(names, s.Next.ID)
+	}
+	return names
+}
