@@ -3,7 +3,6 @@ package bridge
 import (
 	"cmp"
 	"maps"
-	"math"
 	"net/netip"
 	"slices"
 	"sync"
@@ -11,16 +10,16 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
 const (
-	statusInterval     = 2 * time.Second  // between two requests to the daemon
-	probeInterval      = 10 * time.Second // between two probes of a port
-	probeRetryInterval = time.Second      // between two probes after a failure
-	probeTimeout       = time.Second
-	maxTimeouts        = 3 // after this many timeouts in a row, a port is no longer a target
+	statusInterval         = 2 * time.Second        // between two requests to the daemon
+	relayingStatusInterval = 250 * time.Millisecond // the same while the bridge relays, so that the bridge follows a move
+	probeInterval          = 10 * time.Second       // between two probes of a port
+	probeRetryInterval     = time.Second            // between two probes after a failure
+	probeTimeout           = time.Second
+	maxTimeouts            = 3 // after this many timeouts in a row, a port is no longer a target
 )
 
 // peer is another member.
@@ -32,18 +31,22 @@ type peer struct {
 	process     int        // the ID of HAProxy's process there; 0 if it is not known
 }
 
-// rankPeers returns the peers in the daemon's status, the best first: the member that would take over the address, then the
-// members that lack the fewest backends, then by priority. If the status does not know a member's health or process, as
-// without a leader, the value from last is kept.
+// rankPeers returns the peers in the daemon's status, in the order that placement has chosen. Members that the status does not
+// rank, as without a leader, follow in the order of last. If the status does not know a member's health or process, the value
+// from last is kept too.
 func rankPeers(s view.Status, last []peer) []peer {
-	rank := func(m view.Member) int {
-		if s.Next != nil && s.Next.ID == m.ID {
-			return math.MaxInt
+	order := slices.Clone(s.RankForRelay())
+	for _, p := range last {
+		order = append(order, p.name)
+	}
+	position := func(m view.Member) int {
+		if i := slices.Index(order, m.ID); i >= 0 {
+			return i
 		}
-		return m.EffectivePriority - len(m.Lacks)*fsm.OwnerPriority
+		return len(order)
 	}
 	members := slices.SortedFunc(slices.Values(s.Members), func(a, b view.Member) int {
-		return cmp.Or(cmp.Compare(rank(b), rank(a)), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(position(a)-position(b), b.EffectivePriority-a.EffectivePriority, cmp.Compare(a.ID, b.ID))
 	})
 	var peers []peer
 	for _, m := range members {
