@@ -36,6 +36,8 @@ type Site struct {
 	// Certificate returns whether clients get a valid certificate from a HAProxy process that was first seen at loadedAt. It must
 	// not block, and may be nil.
 	Certificate func(loadedAt time.Time) fsm.CertificateState
+	// ExpiredCertificates returns the value for fsm.Service.ExpiredCertificates. It must not block, and may be nil.
+	ExpiredCertificates func() *int
 }
 
 // tableReader reads HAProxy's table of backends in the background, so that a slow reading does not delay the check. Only
@@ -173,6 +175,9 @@ func (t *tableReader) finishReading(ctx context.Context) {
 	t.service = t.history.Service(r.site.Demand, r.at)
 	if r.site.Certificate != nil {
 		t.service.Certificate = r.site.Certificate(t.loadedAt)
+	}
+	if r.site.ExpiredCertificates != nil {
+		t.service.ExpiredCertificates = r.site.ExpiredCertificates()
 	}
 	// A leader of an older release ignores Service.Certificate, but avoids a standby at whose port requests fail. A holder does not
 	// mark its port, because that leader would report it as closed.

@@ -17,18 +17,34 @@ type certificateWatcher struct {
 
 	mu          sync.Mutex
 	last        hostcheck.Certificates
-	inspectedAt time.Time // when the latest inspection began
+	inspectedAt time.Time      // when the latest inspection began
+	config      *config.Config // of the latest inspection
+	loadedAt    time.Time      // when the running HAProxy was first seen
 	// settlesAt is fsm.BrokenAfter after an inspection has found that the last certificate has expired, or has been replaced. The
 	// state is doubtful until a later inspection confirms that, because the balancers notice a shared change at different times.
 	settlesAt time.Time
 }
 
-// inspect is the host check of the certificates. It records what it finds.
+// inspect is the host check of the certificates. It records what it finds. The host check runs every few seconds while it has
+// a finding, so a lasting fault is confirmed with one connection instead of a connection for each site.
 func (w *certificateWatcher) inspect(ctx context.Context, c *config.Config) error {
+	if last, isCurrent := w.lastIfCurrent(c); isCurrent && (last.Recheck == nil || last.Recheck(ctx)) {
+		return last.Fault
+	}
 	began := time.Now()
 	found := hostcheck.InspectCertificates(ctx, c, nil)
 	w.record(began, found)
 	return found.Fault
+}
+
+// lastIfCurrent returns the last inspection, and whether it can stand in for a new one with the configuration c. If not, it
+// expects the caller to inspect now.
+func (w *certificateWatcher) lastIfCurrent(c *config.Config) (last hostcheck.Certificates, isCurrent bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	isCurrent = w.last.Fault != nil && c == w.config && !w.isDue() && time.Since(w.inspectedAt) < hostcheck.Interval
+	w.config = c
+	return w.last, isCurrent
 }
 
 // record stores the result of an inspection that began at the given time.
@@ -46,21 +62,45 @@ func (w *certificateWatcher) record(began time.Time, found hostcheck.Certificate
 func (w *certificateWatcher) refreshState(loadedAt time.Time) fsm.CertificateState {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	hasRunOut := w.last.State == fsm.CertificateValid && time.Now().After(w.last.ValidUntil)
-	isOutdated := hasRunOut || w.inspectedAt.Before(loadedAt)
-	isSettling := w.inspectedAt.Before(w.settlesAt)
-	needsRepeating := isSettling || w.last.State == fsm.CertificateUnchecked
-	if isOutdated || (needsRepeating && time.Since(w.inspectedAt) >= fsm.BrokenAfter) {
+	w.loadedAt = loadedAt
+	if w.isDue() {
 		select {
 		case w.wake <- struct{}{}:
 		default:
 		}
 	}
 	switch {
-	case isSettling:
+	case w.isSettling():
 		return fsm.CertificateDoubtful
-	case isOutdated && (w.last.State == fsm.CertificateValid || w.last.State == ""):
+	case w.isOutdated() && (w.last.State == fsm.CertificateValid || w.last.State == ""):
 		return fsm.CertificateUnchecked // An expired or doubtful state lasts through a reload, until an inspection ends it.
 	}
 	return w.last.State
 }
+
+// countExpired returns how many expired certificates the last inspection has found, or nil if it has seen no certificate.
+func (w *certificateWatcher) countExpired() *int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.last.State == "" || w.last.State == fsm.CertificateUnchecked {
+		return nil
+	}
+	return new(w.last.Expired)
+}
+
+// The following methods need the lock.
+
+// isDue reports whether the result of the last inspection may have changed, or needs to be confirmed.
+func (w *certificateWatcher) isDue() bool {
+	hasOneExpired := !w.last.NextExpiry.IsZero() && time.Now().After(w.last.NextExpiry)
+	needsRepeating := w.isSettling() || w.last.State == fsm.CertificateUnchecked
+	return w.isOutdated() || hasOneExpired || (needsRepeating && time.Since(w.inspectedAt) >= fsm.BrokenAfter)
+}
+
+// isOutdated reports whether HAProxy has been reloaded since the last inspection, or its last valid certificate has expired.
+func (w *certificateWatcher) isOutdated() bool {
+	hasRunOut := w.last.State == fsm.CertificateValid && time.Now().After(w.last.ValidUntil)
+	return hasRunOut || w.inspectedAt.Before(w.loadedAt)
+}
+
+func (w *certificateWatcher) isSettling() bool { return w.inspectedAt.Before(w.settlesAt) }

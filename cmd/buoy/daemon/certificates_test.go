@@ -1,10 +1,12 @@
 package daemon
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/fsm"
 )
@@ -100,4 +102,50 @@ func TestCertificateOfANewProcess(t *testing.T) {
 		b.reports(fsm.CertificateDoubtful, 5)
 		b.reports(fsm.CertificateExpired, 1)
 	})
+}
+
+// TestLastingFaultIsOnlyRechecked: the host check runs every 10 s while it has a finding, but scans all sites only for a reason.
+func TestLastingFaultIsOnlyRechecked(t *testing.T) {
+	for name, tc := range map[string]struct {
+		after time.Duration
+		// change returns the configuration for the next run.
+		change func(w *certificateWatcher, c *config.Config) *config.Config
+		scans  bool
+	}{
+		"nothing has changed":  {after: time.Minute},
+		"another site expires": {after: 3 * time.Minute, scans: true},
+		"the interval has passed": {after: hostcheck.Interval, scans: true, change: func(w *certificateWatcher, c *config.Config) *config.Config {
+			w.last.NextExpiry = time.Time{}
+			return c
+		}},
+		"HAProxy was reloaded": {after: time.Minute, scans: true, change: func(w *certificateWatcher, c *config.Config) *config.Config {
+			w.refreshState(time.Now())
+			return c
+		}},
+		"buoy was reloaded": {after: time.Minute, scans: true, change: func(*certificateWatcher, *config.Config) *config.Config {
+			return &config.Config{}
+		}},
+		"the fault has changed": {after: time.Minute, scans: true, change: func(w *certificateWatcher, c *config.Config) *config.Config {
+			w.last.Recheck = func(context.Context) bool { return false }
+			return c
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := &config.Config{} // It has no ports, so a scan finds no fault.
+				w := &certificateWatcher{config: c}
+				w.record(time.Now(), hostcheck.Certificates{
+					State: fsm.CertificateValid, ValidUntil: time.Now().Add(time.Hour), NextExpiry: time.Now().Add(2 * time.Minute),
+					Fault: hostcheck.ErrExpired, Recheck: func(context.Context) bool { return true },
+				})
+				time.Sleep(tc.after)
+				if tc.change != nil {
+					c = tc.change(w, c)
+				}
+				if hasScanned := w.inspect(t.Context(), c) == nil; hasScanned != tc.scans {
+					t.Errorf("scanned: %v, want %v", hasScanned, tc.scans)
+				}
+			})
+		})
+	}
 }

@@ -47,7 +47,7 @@ func (p *parts) currentSite() healthcheck.Site {
 	ports, host := p.node.Ports()
 	return healthcheck.Site{
 		Demand: p.node.Demand(), Ports: ports, Host: host, IsStandby: p.node.IsStandby(),
-		Ask: p.askOwnBalancer, Certificate: p.certificates.refreshState,
+		Ask: p.askOwnBalancer, Certificate: p.certificates.refreshState, ExpiredCertificates: p.certificates.countExpired,
 	}
 }
 

@@ -2,10 +2,13 @@ package haproxycfg
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
+	"maps"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/buoy-lb/buoy/internal/textfile"
@@ -39,11 +42,22 @@ func (r *Running) FindSiteNames(read bool) map[string]string {
 			}
 		}
 	}
+	leaves := map[string]*x509.Certificate{}
 	for _, c := range r.findCertificateFiles() {
 		add(c.path, append(strings.Split(c.path, "/"), c.alias)...)
-		if read {
-			add(c.path, readCertificateNames(c.path)...)
+		if !read {
+			continue
 		}
+		if leaf := readCertificate(c.path); leaf != nil {
+			leaves[c.path] = leaf
+		}
+	}
+	// If several certificates have a name, the one that expires first keeps it, because a finding about that name is about that one.
+	latestFirst := func(a, b string) int {
+		return cmp.Or(leaves[b].NotAfter.Compare(leaves[a].NotAfter), cmp.Compare(a, b))
+	}
+	for _, file := range slices.SortedFunc(maps.Keys(leaves), latestFirst) {
+		add(file, append(leaves[file].DNSNames, leaves[file].Subject.CommonName)...)
 	}
 	return names
 }
@@ -68,14 +82,14 @@ func (r *Running) ServesHTTPAt(at netip.AddrPort) (serves, decrypts, acceptsProx
 	return true, binds[0].hasOption("ssl"), binds[0].hasOption("accept-proxy")
 }
 
-// readCertificateNames returns the host names of the first certificate in a PEM file. It decodes no private key.
-func readCertificateNames(file string) []string {
+// readCertificate returns the first certificate in a PEM file, or nil if there is none. It decodes no private key.
+func readCertificate(file string) *x509.Certificate {
 	text, _ := textfile.Read(file, textfile.MaxCertificate)
 	defer clear(text)
 	if i := bytes.Index(text, []byte("-----BEGIN CERTIFICATE-----")); i >= 0 {
 		if block, _ := pem.Decode(text[i:]); block != nil {
 			if leaf, err := x509.ParseCertificate(block.Bytes); err == nil {
-				return append(leaf.DNSNames, leaf.Subject.CommonName)
+				return leaf
 			}
 		}
 	}

@@ -1,7 +1,6 @@
 package hostcheck
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -18,7 +17,6 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
-	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/oneline"
@@ -36,9 +34,6 @@ const (
 	// renewalPeriod is how long before it expires a certificate should have been renewed. For a short-lived certificate, the
 	// period is a tenth of its lifetime.
 	renewalPeriod = 10 * 24 * time.Hour
-	// retiredAfter is how long after its certificate has expired a site counts as retired. A retired site is not
-	// reported as long as another certificate is valid.
-	retiredAfter = 30 * 24 * time.Hour
 	// socketTimeout bounds the queries to HAProxy's stats socket and to the metadata service, so that time is left for the
 	// other sources if one of them hangs.
 	socketTimeout = 2 * time.Second
@@ -49,81 +44,6 @@ var ErrExpired = errors.New("the certificate has expired")
 
 // errAbortHandshake ends a TLS handshake on purpose, as soon as the server has shown its certificate.
 var errAbortHandshake = errors.New("handshake aborted after the certificate was received")
-
-// Certificates describes the certificates that clients get from this machine.
-type Certificates struct {
-	// State says whether any of them is valid. It is "" if no certificate was seen.
-	State fsm.CertificateState
-	// ValidUntil is a time until which at least one of them stays valid. It is zero if none is known to be valid.
-	ValidUntil time.Time
-	// Fault is not nil if a certificate has expired, or will expire soon.
-	Fault error
-}
-
-// InspectCertificates looks at the certificates that HAProxy lists, and at those that clients get from this machine's port
-// 443. named is what [FindSiteNames] has returned to root, or nil.
-func InspectCertificates(ctx context.Context, c *config.Config, named map[string]string) Certificates {
-	names, shown := collectServerNames(ctx, c, named)
-	listed := slices.Collect(maps.Values(shown))
-	var result Certificates
-	var retired, unreached error // about a retired site, and about a listed certificate that no connection has shown
-	expired := map[string]bool{} // the certificates, in DER
-	inspect := func(at tlsEndpoint, site, file string) {
-		leaf, err := checkSiteCertificate(ctx, at, site, file)
-		inHealthCheck := site != "" && file == ""
-		if errors.Is(err, ErrExpired) {
-			expired[string(leaf.Raw)] = true
-		} else if leaf != nil && leaf.NotAfter.After(result.ValidUntil) {
-			result.ValidUntil = leaf.NotAfter
-		}
-		switch {
-		case err == nil:
-		case !inHealthCheck && time.Since(leaf.NotAfter) > retiredAfter:
-			retired = err
-		case result.Fault == nil || errors.Is(err, ErrExpired):
-			result.Fault = err
-		}
-	}
-	for _, at := range findTLSEndpoints(ctx, c) {
-		for _, site := range slices.Sorted(maps.Keys(names)) {
-			inspect(at, site, names[site])
-		}
-		for _, file := range slices.Sorted(maps.Keys(shown)) {
-			switch leaf := shown[file]; {
-			case !result.ValidUntil.IsZero(): // One valid certificate is enough.
-			case hasExpired(leaf):
-				if slices.Contains(c.Ports, httpsPort) { // HAProxy may listen only at the floating IP, or expect the PROXY protocol.
-					unreached = checkExpiry(leaf, listCertificateNames(leaf)[0], httpsPort, time.Now())
-				}
-			case len(expired) == 0 && !slices.ContainsFunc(listed, hasExpired):
-				result.ValidUntil = leaf.NotAfter // This spares HAProxy a connection, which it would log.
-			default: // Clients must really get this certificate: HAProxy may use it only on another port, or towards a server.
-				for _, site := range listCertificateNames(leaf) {
-					inspect(at, site, file)
-				}
-			}
-		}
-	}
-
-	hasNoOthers := func(haproxy *haproxycfg.Running) bool { return haproxy.CountCertificates() == len(expired) }
-	switch {
-	case !result.ValidUntil.IsZero():
-		result.State = fsm.CertificateValid
-		return result
-	case ctx.Err() != nil:
-		result.State = fsm.CertificateUnchecked
-	case len(expired) == 0 && unreached == nil:
-		// This machine has no certificate that buoy can see.
-	case len(expired) == 0 && slices.ContainsFunc(listed, func(leaf *x509.Certificate) bool { return !hasExpired(leaf) }):
-		result.State = fsm.CertificateDoubtful // Without a connection, nothing shows which of the listed certificates clients get.
-	case len(shown) > 0, slices.ContainsFunc(FindCheckedHAProxies(ctx, c), hasNoOthers):
-		result.State = fsm.CertificateExpired
-	default: // The expired certificates may belong to retired sites, next to sites whose names buoy does not know.
-		result.State = fsm.CertificateDoubtful
-	}
-	result.Fault = cmp.Or(result.Fault, retired, unreached)
-	return result
-}
 
 // CheckDefaultCertificate returns an error if clients that name no site get an expired certificate. The default
 // certificate may belong to a retired site, while the certificates of all other sites are valid.
@@ -258,28 +178,24 @@ func FindCheckedHAProxies(ctx context.Context, c *config.Config) (all []*haproxy
 	return all
 }
 
-// checkSiteCertificate returns the certificate for site, if any, and an error if it is due for renewal. It is no
-// error if nothing listens, because the health checks report that. file is where the name was found, or "". A name from a
-// file is only a guess, so it is no error either if the server has no certificate for that name.
-func checkSiteCertificate(ctx context.Context, at tlsEndpoint, site, file string) (*x509.Certificate, error) {
+// checkSiteCertificate returns the certificate for site, if any, and an error if it is due for renewal. It is no error if nothing
+// listens, because the health checks report that. isNamed says that a health check names the site. A name from a file is only a
+// guess, so it is no error either if the server has no certificate for that name.
+func checkSiteCertificate(ctx context.Context, at tlsEndpoint, site string, isNamed bool) (*x509.Certificate, error) {
 	leaf, refused := fetchCertificate(ctx, at, site)
 	matches := leaf != nil && (site == "" || leaf.VerifyHostname(serverNameFor(site)) == nil)
 	switch {
-	case refused && site != "" && file == "":
+	case refused && site != "" && isNamed:
 		return nil, remedy.Add(fmt.Errorf("port %d refuses clients of %s: it has no certificate with this name", at.Port(), oneline.Of(site)),
 			`add one to haproxy.cfg, and reload: %s`, reloadHAProxy)
-	case leaf == nil, !matches && file != "":
+	case leaf == nil, !matches && !isNamed:
 		return nil, nil
 	case site == "":
 		site = leaf.DNSNames[0] + " (for clients that name no site)"
 	case !matches:
 		site = leaf.DNSNames[0]
 	}
-	err := checkExpiry(leaf, site, at.Port(), time.Now())
-	if err != nil && file != "" {
-		err = fmt.Errorf("%s: %w", oneline.Of(file), err)
-	}
-	return leaf, err
+	return leaf, checkExpiry(leaf, site, at.Port(), time.Now())
 }
 
 // fetchCertificate returns the certificate that clients of site get, or nil if they get no certificate. refused means

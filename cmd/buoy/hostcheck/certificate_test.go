@@ -14,6 +14,7 @@ import (
 	"maps"
 	"math/big"
 	"net"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -23,6 +24,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -287,5 +289,84 @@ func TestNamesInCertificates(t *testing.T) {
 	}
 	if got := FindSiteNames(t.Context(), c, false); len(got) > 0 {
 		t.Errorf("without them: %v", got)
+	}
+}
+
+// TestExpiredCertificatesAreCounted: the count has only those that clients get, even if another certificate is valid.
+func TestExpiredCertificatesAreCounted(t *testing.T) {
+	dir := t.TempDir()
+	for site, days := range map[string]int{"a.example.com": 60, "old.example.com": -300, "www.example.com": -1} {
+		write(t, filepath.Join(dir, site), days)
+	}
+	for _, level := range []string{"operator", "user"} {
+		found := InspectCertificates(t.Context(), serve(t, dir, level, "ssl crt DIR"), nil)
+		if found.State != fsm.CertificateValid || found.Expired != 2 {
+			t.Errorf("%s: %+v, want a valid state and 2 expired", level, found)
+		}
+	}
+}
+
+// TestGuessedNameIsNoEvidence: an SNI filter gives the wildcard only to clients of www, so HAProxy refuses the name that buoy tries.
+func TestGuessedNameIsNoEvidence(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "*.example.com"), 60)
+	write(t, filepath.Join(dir, "old.example.org"), -300)
+	list := fmt.Sprintf("%[1]s/old.example.org\n%[1]s/*.example.com www.example.com\n", dir)
+	if err := os.WriteFile(filepath.Join(dir, "list"), []byte(list), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, words := range []string{"ssl strict-sni crt-list DIR/list", "ssl crt-list DIR/list"} {
+		if found := InspectCertificates(t.Context(), serve(t, dir, "operator", words), none); found.State != fsm.CertificateValid || found.Fault != nil {
+			t.Errorf("%s: %+v, want a valid state", words, found)
+		}
+	}
+}
+
+// TestExpiredFileIsBlamed: HAProxy serves the first of two files for one name, although the second is its renewal.
+func TestExpiredFileIsBlamed(t *testing.T) {
+	for _, site := range []string{"www.example.com", "*.example.com"} {
+		dir := t.TempDir()
+		for file, days := range map[string]int{"1-old": -1, "2-renewed": 60} {
+			write(t, filepath.Join(dir, site), days)
+			if err := os.Rename(filepath.Join(dir, site), filepath.Join(dir, file)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, level := range []string{"operator", "user"} {
+			c := serve(t, dir, level, "ssl crt DIR")
+			found := InspectCertificates(t.Context(), c, FindSiteNames(t.Context(), c, true))
+			if found.State == fsm.CertificateValid || found.Fault == nil || !strings.Contains(found.Fault.Error(), "/1-old: ") {
+				t.Errorf("%s, %s: %+v", site, level, found)
+			}
+		}
+	}
+}
+
+// TestRecheckNoticesARenewal: one connection shows whether a fault lasts.
+func TestRecheckNoticesARenewal(t *testing.T) {
+	var served atomic.Pointer[tls.Certificate]
+	install := func(days int) {
+		file := filepath.Join(t.TempDir(), "www.example.com")
+		write(t, file, days)
+		pair, err := tls.LoadX509KeyPair(file, file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		served.Store(&pair)
+	}
+	install(-1)
+	server := httptest.NewUnstartedServer(nil)
+	server.TLS = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return served.Load(), nil }}
+	server.StartTLS()
+	defer server.Close()
+
+	scan := certificateScan{expired: map[string]bool{}}
+	scan.inspectSite(t.Context(), tlsEndpoint{AddrPort: netip.MustParseAddrPort(server.Listener.Addr().String())}, "www.example.com", "a file")
+	if !scan.result.Recheck(t.Context()) {
+		t.Error("the fault has not lasted")
+	}
+	install(60)
+	if scan.result.Recheck(t.Context()) {
+		t.Error("the fault lasts after the renewal")
 	}
 }
