@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,7 @@ func TestLetsEncrypt(t *testing.T) {
 	client := newVerifyingClient(t, s.deliver, ca.rootFile)
 	client.checkPort80()
 	s.renewEverywhere(client, "lb1")
+	lb2.refusesMismatchedKey()
 
 	// The bridge serves HTTPS until the address has moved.
 	client.mayFail(func() {
@@ -105,7 +107,7 @@ func readHTTPSPage(t *testing.T) (page httpsPage) {
 	return page
 }
 
-// followRecipe takes the six steps of the page.
+// followRecipe takes the seven steps of the page.
 func (s *scene) followRecipe(page httpsPage) {
 	s.t.Helper()
 	runOnAll(s.machines, page.install)
@@ -128,6 +130,26 @@ func (s *scene) followRecipe(page httpsPage) {
 		m.run(page.addPort)
 		m.run(`grep -F 'ports: [80, 443]' /etc/buoy/buoy.yaml`)
 	}
+	for _, m := range slices.Backward(s.machines) {
+		m.addCheck(page.weightedCheck)
+	}
+}
+
+// addCheck adds a block of the page to the checks in buoy.yaml, and reloads buoy.
+func (m *machine) addCheck(block string) {
+	m.t.Helper()
+	m.replace("/etc/buoy/buoy.yaml", "\nchecks:\n", "\n"+block)
+	m.run("sudo buoy reload")
+}
+
+// refusesMismatchedKey runs the hook for a certificate next to another key, as certbot does after two simultaneous orders.
+func (m *machine) refusesMismatchedKey() {
+	m.t.Helper()
+	m.run(`mkdir www.example.com; cp /etc/letsencrypt/live/www.example.com/fullchain.pem www.example.com/
+		openssl ecparam -genkey -name prime256v1 -noout >www.example.com/privkey.pem; cp /etc/haproxy/certs/www.example.com.pem before.pem`)
+	m.wantFailure("RENEWED_LINEAGE=$PWD/www.example.com /usr/local/sbin/deploy-to-haproxy", "does not match its key", "--cert-name www.example.com")
+	m.run(`cmp before.pem /etc/haproxy/certs/www.example.com.pem; test "$(ls -d /etc/haproxy/certs*)" = /etc/haproxy/certs
+		haproxy -c -f /etc/haproxy/haproxy.cfg`)
 }
 
 // runOnWorkstation runs a script outside of the machines, with an ssh that reaches them by their names.
@@ -163,7 +185,8 @@ func (m *machine) renewCertificate() {
 		if cmp --quiet old.pem /etc/haproxy/certs/www.example.com.pem; then journalctl --unit certbot; exit 1; fi`)
 }
 
-// checkSecondSite adds the page's weighted check. The holder lb3 lacks the certificate of the second site, and so does lb2.
+// checkSecondSite adds the page's check for a second site. The holder lb3 lacks that certificate, and has a much higher priority than
+// lb1, which alone has it.
 func (s *scene) checkSecondSite(page httpsPage, client *verifyingClient) {
 	s.t.Helper()
 	lb1 := s.machines[0]
@@ -172,9 +195,9 @@ func (s *scene) checkSecondSite(page httpsPage, client *verifyingClient) {
 	lb1.run(regexp.MustCompile(`--deploy-hook \S+`).ReplaceAllString(obtain, "") + "; test ! -e /etc/haproxy/certs/shop.example.com.pem")
 	lb1.run(obtain + " --force-renewal; grep deploy-to-haproxy /etc/letsencrypt/renewal/shop.example.com.conf")
 	client.mayFail(func() {
+		s.machines[2].run("sed -i '/^priority:/d' /etc/buoy/buoy.yaml; echo 'priority: 200' >>/etc/buoy/buoy.yaml")
 		for _, m := range s.machines {
-			m.replace("/etc/buoy/buoy.yaml", "\nchecks:\n", "\n"+page.weightedCheck)
-			m.run("sudo buoy reload")
+			m.addCheck(strings.ReplaceAll(page.weightedCheck, "www", "shop"))
 		}
 		s.awaitAddressAt("lb1")
 	})
