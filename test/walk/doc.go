@@ -6,6 +6,7 @@
 //
 //	TestHistories, TestSimHistories  past bugs, and similar cases
 //	TestGallery                      what operators read in common situations; -update rewrites testdata/gallery
+//	TestSimNoMoveToAFaultyStandby    does each way to move the address avoid a standby with each known fault?
 //	TestSimAllRules                  walks: are clients served, even if faults are not repaired?
 //	TestSimRecoveries                does only one side write when lost members return after `buoy recover`?
 //	TestSimFalseEvidence             does the address stay if a harmless symptom recurs on every holder?

@@ -68,17 +68,45 @@ func (m *machine) isHAProxyGone() bool { return m.haproxyDead || time.Now().Befo
 func (m *machine) isHAProxyDown() bool { return m.isHAProxyGone() || m.haproxyHangs }
 
 // acceptsConnections reports whether the clients' port is open.
-func (m *machine) acceptsConnections() bool { return !m.isHAProxyGone() || m.bridgeTarget() != nil }
+func (m *machine) acceptsConnections() bool {
+	return (!m.isHAProxyGone() && !m.portClosed) || m.bridgeTarget() != nil
+}
 
-// bridgeTarget returns the machine to which the bridge would relay clients, or nil if there is none.
-func (m *machine) bridgeTarget() (target *machine) {
+// failsAllRequests reports whether HAProxy serves no client, although it runs and no server is down.
+func (m *machine) failsAllRequests() bool {
+	return m.portClosed || m.inMaintenance || m.onlyErrors || m.certificateExpired
+}
+
+// bridgeTarget returns the machine to which the bridge would relay clients, or nil if there is none. As in the real bridge, that is
+// the first usable machine in the order of the status.
+func (m *machine) bridgeTarget() *machine {
+	position := func(other *machine) int {
+		if i := slices.Index(m.relayOrder, other.member.Name); i >= 0 {
+			return i
+		}
+		return len(m.relayOrder)
+	}
+	var target *machine
 	for _, other := range m.machines {
 		usable := m.bridge && other != m && other.isMember && other.isBalancer() && m.canReach(other) && !other.isHAProxyDown()
-		if usable && other.countBroken() < len(backends) && (target == nil || other.countBroken() < target.countBroken()) {
+		if usable && other.countBroken() < len(backends) && (target == nil || position(other) < position(target)) {
 			target = other
 		}
 	}
 	return target
+}
+
+// updateBridges gives the bridges the order in the leader's status. Without a leader, they keep their order. It takes the lock.
+func (s *site) updateBridges() {
+	status := s.status()
+	s.locked(func() {
+		for _, m := range s.machines {
+			status.Self = m.member.Name
+			if order := status.RankForRelay(); len(order) > 0 {
+				m.relayOrder = order
+			}
+		}
+	})
 }
 
 // answering returns the machine whose HAProxy answers the clients that arrive at m, or nil.
@@ -91,12 +119,15 @@ func (m *machine) answering() *machine {
 
 // wouldServe reports whether all clients would get their answers if the machine had an address. m may be nil.
 func (m *machine) wouldServe() bool {
-	return m != nil && m.isBalancer() && m.isReachedByClients() && m.answering() != nil && m.answering().countBroken() == 0
+	return m.wouldServeSome() && m.isBalancer() && m.answering().countBroken() == 0
 }
 
 // wouldServeSome reports whether any client would get an answer if the machine had an address. m may be nil.
 func (m *machine) wouldServeSome() bool {
-	return m != nil && m.isReachedByClients() && m.answering() != nil && m.answering().countBroken() < len(backends)
+	if m == nil || !m.isReachedByClients() || m.answering() == nil {
+		return false
+	}
+	return m.answering().countBroken() < len(backends) && !m.answering().failsAllRequests()
 }
 
 func (m *machine) holdsAny() bool {
@@ -144,7 +175,7 @@ func (m *machine) checkHAProxy() fsm.Check {
 		service.Lowered = service.Lowered && b.State == fsm.BackendBroken
 		service.Backends = append(service.Backends, b)
 	}
-	service.Backends = append(service.Backends, fsm.Backend{Name: "port 80", Port: true, State: fsm.BackendWorks})
+	m.addRequestFaults(service, visited)
 	if m.socketLost {
 		service.Overdue, service.Lowered, c.NoServer = true, false, false
 	}
@@ -167,6 +198,29 @@ func (m *machine) checkHAProxy() fsm.Check {
 	return c
 }
 
+// addRequestFaults adds to service the clients' port, the certificates, and whether clients get only errors.
+func (m *machine) addRequestFaults(service *fsm.Service, visited bool) {
+	port := fsm.Backend{Name: "port 80", Port: true, State: fsm.BackendWorks}
+	if m.portClosed {
+		port.State, port.Proven, port.Missed, port.Failing = fsm.BackendBroken, true, true, true
+	}
+	service.Backends = append(service.Backends, port)
+
+	service.Certificate, service.ExpiredCertificates = fsm.CertificateValid, new(0)
+	if m.certificateExpired {
+		service.ExpiredCertificates = new(1)
+		if !m.hasPlaceholder {
+			service.Certificate = fsm.CertificateExpired
+		}
+	}
+
+	service.Asked = slices.ContainsFunc(m.machines, func(other *machine) bool { return other.onlyErrors })
+	service.Starved, service.StarvingEnded = m.onlyErrors && visited, service.Asked && !m.onlyErrors && visited
+	if m.onlyErrors {
+		service.Unanswered = 2
+	}
+}
+
 // checkBackend returns the facts about one backend. visited says that clients arrive.
 func (m *machine) checkBackend(name string, visited bool) fsm.Backend {
 	now, history := time.Now(), m.haproxy.backends[name]
@@ -184,6 +238,8 @@ func (m *machine) checkBackend(name string, visited bool) fsm.Backend {
 	switch {
 	case m.reloading, now.Sub(history.changedAt) < fsm.BrokenAfter:
 		b.State = fsm.BackendUnknown
+	case m.inMaintenance:
+		b.State = fsm.BackendShut
 	case history.broken:
 		b.State, b.Missed = fsm.BackendBroken, now.Sub(history.missedAt) < 2*time.Minute
 		b.Failing = b.Missed

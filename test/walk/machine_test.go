@@ -40,6 +40,7 @@ type machine struct {
 	faults
 	symptoms
 	haproxy         haproxyHistory
+	relayOrder      []string // the members that its bridge prefers, best first
 	record          *clusterevents.FaultRecord
 	events          []fsm.Event
 	clientArrivedAt time.Time // when it has last seen a new client
@@ -66,6 +67,12 @@ type faults struct {
 	reloading    bool      // the states of the backends are not known
 	socketLost   bool      // HAProxy does not list its backends
 	sideCheck    bool      // a check with the weight -5 fails
+
+	portClosed         bool // HAProxy runs, but does not listen for clients
+	inMaintenance      bool // all its servers are in MAINT
+	onlyErrors         bool // its backends look healthy, but answer with 500
+	certificateExpired bool // that of the site
+	hasPlaceholder     bool // HAProxy also has a valid certificate that no client wants
 
 	noResolver bool // it gets no connection to the API
 	badToken   bool

@@ -219,6 +219,9 @@ func (s *site) advance(duration time.Duration) {
 	for end := time.Now().Add(duration); time.Now().Before(end); {
 		time.Sleep(min(stepInterval, time.Until(end)))
 		s.locked(s.updateFalseEvidence)
+		if s.bridge {
+			s.updateBridges()
+		}
 		s.reportHealth()
 		for _, m := range s.machines {
 			m.restartIfEnded()

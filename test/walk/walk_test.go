@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -40,6 +41,10 @@ func drawShape(seed uint64, random *rand.Rand) shape {
 	s.provider = pick(random, providers)
 	s.moveTime = pick(random, []time.Duration{300 * time.Millisecond, 3 * time.Second, 11 * time.Second})
 	s.bridge = random.IntN(3) == 0
+	if s.priorities[0] != s.priorities[1] && random.IntN(2) == 0 { // As in keepalived's tutorials, further apart than any weight.
+		s.priorities = slices.Clone(s.priorities)
+		s.priorities[0], s.priorities[1] = 200, 150
+	}
 	return s
 }
 
