@@ -62,6 +62,30 @@ var lostKnowledge = []history{
 		s.lb(1).setFaults(haproxyDies)
 		s.wantHolder(s.lb(2), 3*time.Second)
 	}},
+	{"a holder that stops does not hand the address to a preferred member that lacks a backend", onShapes(threeRanked.withProvider(layer2)), func(s *site) {
+		s.mustRequest(fsm.RequestTransfer, s.lb(2))
+		s.wantHolder(s.lb(2), 10*time.Second)
+		s.lb(1).setBackends(true, "web")
+		s.advance(time.Minute)
+		began := time.Now()
+		s.lb(2).stopDaemon(false)
+		s.wantServed(10 * time.Second)
+		if moves := s.movesSince(began, s.ips[0]); len(moves) != 1 {
+			s.failf("want one move, got %v", moves)
+		}
+	}},
+	{"two unreachable members do not take turns beside one that the cloud refused earlier", onAllClouds(threeRanked), func(s *site) {
+		s.lb(2).setFaults(func(f *faults) { f.busy = true })
+		s.lb(1).setFaults(haproxyDies)
+		s.wantHolder(s.lb(3), time.Minute)
+		s.lb(1).repair()
+		s.lb(2).repair()
+		s.advance(time.Minute)
+		s.lb(1).setPublic(firewallShut)
+		s.wantHolder(s.lb(3), time.Minute)
+		s.lb(3).setPublic(firewallShut)
+		s.wantServed(2 * time.Minute)
+	}},
 	{"a blip at the holder clears no standby", onAllProviders(threeRanked), func(s *site) { blipBesideClosedStandby(s, cablePulled, 4*time.Second) }},
 	{"a ban at the holder clears no standby", onAllProviders(threeRanked), func(s *site) { blipBesideClosedStandby(s, membersBanned, longerThanAnyWait) }},
 	{"restarts of the holder do not begin a wait anew", onShapes(twoAndWitness), func(s *site) {
