@@ -20,9 +20,8 @@ func (p *placer) findKnownFault(addr Address, holder, standby Candidate) (why fs
 		return p.describeUnreachable(addr, standby), true
 	}
 	why = fsm.Reason{Code: fsm.ReasonLacks, Member: standby.displayName()}
-	atHolder, atStandby := cmp.Or(holder.reportedService(), &fsm.Service{}), cmp.Or(standby.reportedService(), &fsm.Service{})
 	switch compared := p.compareService(holder, standby); {
-	case atStandby.Dead, standby.isStopped(), atStandby.Empty && !atHolder.Empty:
+	case standby.routesNoRequest(holder):
 		why.Detail = anyRequest
 	case standby.hasLostAllServers():
 		why.CheckCause = fsm.CauseNoBackends
@@ -89,6 +88,13 @@ func isKnownBroken(holder, standby *fsm.Service, atHolder, atStandby fsm.Backend
 // hasLostAllServers reports whether the member's balancer has had no usable server for some seconds.
 func (c Candidate) hasLostAllServers() bool {
 	return slices.ContainsFunc(c.Report.Checks, func(check fsm.Check) bool { return check.AllServersDown })
+}
+
+// routesNoRequest reports whether this standby's HAProxy passes no request to a server: it is dead, finds no backend, or has no
+// servers. The last does not count if holder has none either, as on a site that only redirects.
+func (c Candidate) routesNoRequest(holder Candidate) bool {
+	atHolder, atStandby := cmp.Or(holder.reportedService(), &fsm.Service{}), cmp.Or(c.reportedService(), &fsm.Service{})
+	return atStandby.Dead || c.isStopped() || (atStandby.Empty && !atHolder.Empty)
 }
 
 // isStopped reports whether the member's HAProxy runs, but finds no backend for any request.
