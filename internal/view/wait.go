@@ -35,16 +35,17 @@ var waitEnds = map[fsm.Code]string{
 	fsm.ReasonFailedTrial: endsWithTrial, fsm.ReasonPoorTarget: endsWithTrial,
 	fsm.ReasonDelayed: endsWithReturn, fsm.ReasonDamped: endsWithReturn, fsm.ReasonOnTrial: endsWithReturn,
 
-	fsm.ReasonRefused:         "buoy tries again at {time}",
-	fsm.ReasonMayServe:        "The address moves only if the standby would serve them better",
-	fsm.ReasonNoPreempt:       "The address stays until {holder} fails",
-	fsm.ReasonWasSilent:       "Only a failover or a transfer moves it back",
-	fsm.ReasonMayNotBeReached: "The address stays on {holder} until {member} is steadily reachable from outside",
-	fsm.ReasonNoServer:        "The address stays on {holder} until {member} has a working server",
-	fsm.ReasonLacks:           "The address stays on {holder} until {member} can serve the same backends",
-	fsm.ReasonMayNotHelp:      "The address stays until {member} has a working server",
-	fsm.ReasonExcused:         "It stays until {holder} has recovered",
-	fsm.ReasonPreviousRelease: "The address stays until all members are upgraded",
+	fsm.ReasonRefused:             "buoy tries again at {time}",
+	fsm.ReasonMayServe:            "The address moves only if the standby would serve them better",
+	fsm.ReasonNoPreempt:           "The address stays until {holder} fails",
+	fsm.ReasonWasSilent:           "Only a failover or a transfer moves it back",
+	fsm.ReasonMayNotBeReached:     "The address stays on {holder} until {member} is steadily reachable from outside",
+	fsm.ReasonNoServer:            "The address stays on {holder} until {member} has a working server",
+	fsm.ReasonLacks:               "The address stays on {holder} until {member} can serve the same backends",
+	fsm.ReasonExpiredCertificates: "The address stays on {holder} until they are renewed or removed",
+	fsm.ReasonMayNotHelp:          "The address stays until {member} has a working server",
+	fsm.ReasonExcused:             "It stays until {holder} has recovered",
+	fsm.ReasonPreviousRelease:     "The address stays until all members are upgraded",
 }
 
 // AddWaits adds why the addresses wait. The placements are the leader's, in the order of Addresses. Call it before Complete.
