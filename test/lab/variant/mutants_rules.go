@@ -72,7 +72,7 @@ func rankMutants() []Variant {
 			Edits: []Edit{
 				{At: "unfit-target", New: "candidate.Report != nil && candidate.Member.ID != addr.Holder && !p.isFull(addr, candidate)"},
 				// Or a member that serves would come first.
-				{At: "sort-targets", New: "func() {}()"},
+				{At: "sort-targets", New: "slices.SortStableFunc(targets, func(_, _ rankedTarget) int { return 0 })"},
 				// Or the order would be withdrawn at once.
 				{At: "holder-fit", New: "func() (bool, fsm.Reason) { fit, why := $; return fit || addr.Moving, why }()"},
 			},
