@@ -108,6 +108,11 @@ func TestHistoryExpiredBesideValid(t *testing.T) {
 	lb3.installCertificate("www", time.Now().Add(-day))
 	lb1.awaitOutput("lb2 is next", "buoy status", "ahead of lb3 because lb3 serves more expired certificates")
 	lb1.awaitStatus("the bridge is ready", func(v view.Status) bool { return v.Members[0].UsesBridge })
+	for _, m := range s.machines[1:] { // Setup has only just made their HAProxy accept relayed clients.
+		for _, port := range []string{":80", ":443"} {
+			lb1.awaitOutput("the bridge can use "+m.name, "journalctl --unit buoy-bridge | grep -F 'address="+m.address+port+"' | tail -1", "again")
+		}
+	}
 	lb1.awaitFindingCode(view.HealthWarning, view.Certificate, lb3)
 
 	lb1.run("systemctl stop haproxy")
@@ -119,6 +124,6 @@ func TestHistoryExpiredBesideValid(t *testing.T) {
 		return v.Addresses[0].Holder == "lb2" && v.Addresses[0].State == view.AddressClaimed
 	})
 	if got := fmt.Sprint(targets); got != "map[lb2:true]" {
-		t.Errorf("the bridge has relayed to %s, want only lb2", got)
+		t.Errorf("the bridge has relayed to %s, want only lb2:\n%s", got, lb1.run("journalctl --unit buoy-bridge --unit buoy --lines 60 --output short-precise"))
 	}
 }
