@@ -308,6 +308,9 @@ func (s *scenario) dispatchCommand(words, args []string, options map[string]stri
 
 func (s *scenario) describeSuccession(succession Succession) string {
 	text := fmt.Sprintf("targets %v, relay to %v", succession.Targets, succession.Ranking)
+	if len(succession.Avoided) > 0 {
+		text += fmt.Sprintf(" but avoid %v", succession.Avoided)
+	}
 	if why := succession.WhyFirst; why.Code != "" {
 		s.shown[why.Code] = true
 		text += fmt.Sprintf("; ahead of %s because %s", succession.Rival, why)

@@ -20,6 +20,9 @@ type Succession struct {
 	// Ranking has the names of all eligible members, in the order in which relayed clients of the address should use them. It
 	// includes members that have no room for the address. During a move, the move's target is first.
 	Ranking []string
+	// Avoided has those names in Ranking whose members would serve clients worse than the best standby. The bridge uses them only as
+	// a last resort, even if they answer faster.
+	Avoided []string
 	// Obstacle says why an operator should not take the holder out of service now, or is "" if nothing speaks against it.
 	Obstacle Obstacle
 	// Faults explains the Obstacle. It has a Reason for each standby that cannot take over, or is known to fail.
@@ -44,12 +47,19 @@ const (
 // assessSuccession returns who could take over addr from its holder.
 func (p *placer) assessSuccession(addr Address) (result Succession) {
 	var targets []rankedTarget
-	for _, ranked := range p.rankMembers(addr, isEligible) {
+	all := p.rankMembers(addr, isEligible)
+	bestStandby := slices.IndexFunc(all, func(ranked rankedTarget) bool {
+		return addr.Moving || p.Members[ranked.index].Member.ID != addr.Holder
+	})
+	for _, ranked := range all {
 		member := p.Members[ranked.index]
 		if member.Member.ID == addr.Ordered || (addr.Ordered == "" && addr.Moving && member.Member.ID == addr.Holder) {
 			result.Ranking = slices.Insert(result.Ranking, 0, member.displayName())
 		} else {
 			result.Ranking = append(result.Ranking, member.displayName())
+			if bestStandby >= 0 && ranked.servesWorseThan(all[bestStandby]) {
+				result.Avoided = append(result.Avoided, member.displayName())
+			}
 		}
 		if p.isTarget(addr, member) {
 			targets = append(targets, ranked)

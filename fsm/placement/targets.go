@@ -102,6 +102,17 @@ func compareTargets(x, y rankedTarget) int {
 	)
 }
 
+// servesWorseThan reports whether the balancer of this member would serve clients worse than that of other. Unlike compareTargets,
+// it ignores whether the address could move there.
+func (t rankedTarget) servesWorseThan(other rankedTarget) bool {
+	return cmp.Or(
+		cmp.Compare(other.expected, t.expected),
+		boolToInt(t.failsMost)-boolToInt(other.failsMost),
+		cmp.Compare(t.unserved, other.unserved),
+		t.expiredCertificates-other.expiredCertificates,
+	) > 0
+}
+
 // explainOrder returns why first ranks before second as the target of addr. It names the first criterion of compareTargets in
 // which they differ, and returns the zero Reason if there is none.
 func (p *placer) explainOrder(addr Address, first, second rankedTarget) fsm.Reason {

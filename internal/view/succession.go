@@ -21,6 +21,8 @@ type Succession struct {
 	To   string `json:"to"`
 	// Ranking lists the eligible members in the order in which the bridge uses them.
 	Ranking []string `json:"ranking"`
+	// Avoided lists those of them that would serve clients worse than the best standby. It is missing if there are none.
+	Avoided []string `json:"avoided,omitempty"`
 	// Obstacle says what speaks against a drain or a leave of From, and Reason names the faults of the standbys. Each is missing if
 	// there is none.
 	Obstacle placement.Obstacle `json:"obstacle,omitempty"`
@@ -34,7 +36,8 @@ func NewSuccession(answer placement.Succession) *Succession {
 		faults = append(faults, fault.String())
 	}
 	s := &Succession{
-		From: answer.Holder, Ranking: append([]string{}, answer.Ranking...), Obstacle: answer.Obstacle, Reason: strings.Join(faults, ", and "),
+		From: answer.Holder, Ranking: append([]string{}, answer.Ranking...), Avoided: answer.Avoided,
+		Obstacle: answer.Obstacle, Reason: strings.Join(faults, ", and "),
 	}
 	if len(answer.Targets) > 0 {
 		s.To = answer.Targets[0]
@@ -88,8 +91,8 @@ func (ip Address) AdviseOnFailingStandbys() string {
 }
 
 // RankForRelay returns the members to which the bridge on this node should relay clients, best first. The list may include this
-// node, and may name a member twice. It is empty without a leader.
-func (s Status) RankForRelay() (names []string) {
+// node, and may name a member twice. It is empty without a leader. avoided are the members that should be the last resort.
+func (s Status) RankForRelay() (names, avoided []string) {
 	var ip Address // the first address of this node, or else the first address
 	for i, each := range s.Addresses {
 		if i == 0 || (each.Holder == s.Self && ip.Holder != s.Self) {
@@ -97,7 +100,7 @@ func (s Status) RankForRelay() (names []string) {
 		}
 	}
 	if ip.Succession != nil {
-		return ip.Succession.Ranking
+		return ip.Succession.Ranking, ip.Succession.Avoided
 	}
 	// A leader of an older release sends no ranking. During a move, its Next is the successor of the move's target.
 	if ip.Moving != nil {
@@ -106,5 +109,5 @@ func (s Status) RankForRelay() (names []string) {
 	if s.Next != nil {
 		names = append(names, s.Next.ID)
 	}
-	return names
+	return names, nil
 }

@@ -102,7 +102,7 @@ func (s *site) updateBridges() {
 	s.locked(func() {
 		for _, m := range s.machines {
 			status.Self = m.member.Name
-			if order := status.RankForRelay(); len(order) > 0 {
+			if order, _ := status.RankForRelay(); len(order) > 0 {
 				m.relayOrder = order
 			}
 		}

@@ -28,6 +28,7 @@ type peer struct {
 	address     netip.Addr // in the private network
 	healthy     bool       // it can serve clients
 	clientsFail bool       // clients get errors there, as without servers
+	isAvoided   bool       // placement knows that it serves clients worse than another peer
 	process     int        // the ID of HAProxy's process there; 0 if it is not known
 }
 
@@ -35,7 +36,8 @@ type peer struct {
 // rank, as without a leader, follow in the order of last. If the status does not know a member's health or process, the value
 // from last is kept too.
 func rankPeers(s view.Status, last []peer) []peer {
-	order := slices.Clone(s.RankForRelay())
+	ranking, avoided := s.RankForRelay()
+	order := slices.Clone(ranking)
 	for _, p := range last {
 		order = append(order, p.name)
 	}
@@ -63,7 +65,7 @@ func rankPeers(s view.Status, last []peer) []peer {
 			healthy = healthy && m.Drain == nil
 			peers = append(peers, peer{
 				name: m.ID, address: at.Addr().Unmap(), healthy: healthy, clientsFail: m.ClientsFail,
-				process: cmp.Or(m.Process, old.process),
+				isAvoided: slices.Contains(avoided, m.ID) || (len(ranking) == 0 && old.isAvoided), process: cmp.Or(m.Process, old.process),
 			})
 		}
 	}
@@ -129,11 +131,12 @@ func (t *targets) hasPeer(address netip.Addr) bool {
 	return slices.ContainsFunc(t.peers, func(p peer) bool { return p.address == address })
 }
 
-// findForPorts returns the usable targets at any of the ports, the best first.
+// findForPorts returns the usable targets at any of the ports, the best first. A slow target comes after the others, but
+// before those that placement avoids.
 func (t *targets) findForPorts(ports ...uint16) []target {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var found, slow []target
+	var found, slow, avoided []target
 	for _, p := range t.peers {
 		for _, port := range ports {
 			address := netip.AddrPortFrom(p.address, port)
@@ -142,14 +145,17 @@ func (t *targets) findForPorts(ports ...uint16) []target {
 				continue
 			}
 			to := target{name: p.name, address: address, header: !result.dialect.noHeader && !t.proxied[port]}
-			if result.slow {
+			switch {
+			case p.isAvoided:
+				avoided = append(avoided, to)
+			case result.slow:
 				slow = append(slow, to)
-			} else {
+			default:
 				found = append(found, to)
 			}
 		}
 	}
-	return append(found, slow...)
+	return slices.Concat(found, slow, avoided)
 }
 
 // isReady reports whether there is a target for each port.
