@@ -67,7 +67,8 @@ func (s Status) FindObstacle(member string) Address {
 	severity := func(ip Address) int { return slices.Index(obstaclesBySeverity, ip.Succession.Obstacle) }
 	worst := Address{Succession: &Succession{}}
 	for _, ip := range s.Addresses {
-		if ip.Succession == nil && s.Raft.Leader != "" && s.Next == nil { // A leader of an older release sends only Next.
+		// A leader of an older release sends only Next. During a move, Next says nothing about the member that the address leaves.
+		if ip.Succession == nil && s.Raft.Leader != "" && s.Next == nil && ip.Moving == nil {
 			ip.Succession = &Succession{From: ip.Holder, Obstacle: placement.ObstacleNoRoom}
 		}
 		if ip.Succession != nil && ip.Succession.From == member && severity(ip) > severity(worst) {
