@@ -41,8 +41,7 @@ func (p *Port) dialPeer(ctx context.Context, proto, address, wantID string) (net
 
 // connectAndGreet opens a connection and returns it once the peer has accepted this node.
 func (p *Port) connectAndGreet(ctx context.Context, proto, address, wantID string) (*conn, error) {
-	dialer := net.Dialer{KeepAliveConfig: keepAlive}
-	raw, err := dialer.DialContext(ctx, "tcp", address)
+	raw, err := newDialer().DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, explainDialError(address, err)
 	}

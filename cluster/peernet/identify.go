@@ -26,7 +26,7 @@ func Identify(ctx context.Context, address string) (node, cluster string, err er
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	errIdentified := errors.New("handshake stopped after the server's certificate was read")
-	d := tls.Dialer{Config: &tls.Config{
+	d := tls.Dialer{NetDialer: newDialer(), Config: &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{protoAPI}, InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			if cs.NegotiatedProtocol != protoAPI {

@@ -33,7 +33,7 @@ func Redeem(ctx context.Context, address, code string, request InviteRequest) (a
 	}
 	limited, cancel := context.WithTimeout(ctx, redeemTimeout)
 	defer cancel()
-	raw, err := new(net.Dialer).DialContext(limited, "tcp", address)
+	raw, err := newDialer().DialContext(limited, "tcp", address)
 	if err != nil {
 		err = &InviteError{Reason: MemberSilent, Err: err}
 	} else {
