@@ -16,6 +16,7 @@ type monitorResult struct {
 	text        string
 	unconnected bool // the timeout has passed without a connection
 	uriLost     bool // HAProxy answers at the URL, but the optional monitor-uri is gone
+	onlyCloses  bool // uriLost rests on a connection that was closed without an answer
 }
 
 // checkMonitor requests url. For tcp://host:port, an open port counts as if there were no monitor URL, because the port of
@@ -60,6 +61,9 @@ func checkMonitor(ctx context.Context, url string, o RequestOptions) monitorResu
 // Without a monitor URL a socket whose slots are all in use cannot be told from a hung process, and counts as hung.
 func evaluateAnswers(s socketResult, m monitorResult, softWeight int) Result {
 	ok := s.answer == answered
+	if m.onlyCloses && s.answer == refused && !s.serves {
+		m.uriLost = false // The published port of a container accepts and closes connections even if HAProxy is dead.
+	}
 	monitorOK := !m.requested || m.status == http.StatusOK || m.uriLost
 	saturated := s.info.limitReached != "" && (m.answer == silent || m.answer == cut)
 	switch {

@@ -101,24 +101,24 @@ func (o RequestOptions) dialServer(ctx context.Context, u *url.URL) (net.Conn, e
 	return secure.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
 }
 
-// probeWithInvalidRequest sends a line that is not HTTP to the server of address. It reports whether the server answers or
-// closes the connection.
-func (o RequestOptions) probeWithInvalidRequest(ctx context.Context, address string) bool {
+// probeWithInvalidRequest sends a line that is not HTTP to the server of address. It reports whether the server answers, and
+// whether it closes the connection instead.
+func (o RequestOptions) probeWithInvalidRequest(ctx context.Context, address string) (answers, closes bool) {
 	u, err := url.Parse(address)
 	if err != nil {
-		return false
+		return false, false
 	}
 	conn, err := o.dialServer(ctx, u)
 	if err != nil {
-		return false
+		return false, false
 	}
 	defer conn.Close()
 	defer network.InterruptWith(ctx, conn)()
 	if _, err := io.WriteString(conn, "buoy\r\n\r\n"); err != nil {
-		return false
+		return false, false
 	}
 	_, err = conn.Read(make([]byte, 1))
-	return err == nil || errors.Is(err, io.EOF)
+	return err == nil, errors.Is(err, io.EOF)
 }
 
 // suggestRequestRemedy returns a remedy to append to the text of err, or "" if err needs no explanation.
