@@ -55,7 +55,7 @@ func (t *Transport) awaitOwnVoteInHandover(term uint64) {
 		return
 	}
 	for clock.Sleep(t.ctx, t.Timing.SuspectProbe()) == nil && t.IsVoting() {
-		// A disk that hangs ends the process.
+		// If the disk hangs, the former leader goes on leading.
 	}
 }
 

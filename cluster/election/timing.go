@@ -49,3 +49,9 @@ func (t Timing) SuspectProbe() time.Duration { return t.Lease / 3 }
 func (t Timing) campaignStagger() time.Duration {
 	return max(100*time.Millisecond, t.FirstAnswer()*2/3)
 }
+
+// longerHeartbeat returns the heartbeat timeout to advise if elections are frequent: that of a new cluster, or else twice the
+// present one, within the limit of buoy.yaml.
+func (t Timing) longerHeartbeat() time.Duration {
+	return min(max(900*time.Millisecond, 2*t.Heartbeat), 10*time.Second)
+}

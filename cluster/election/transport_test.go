@@ -12,7 +12,8 @@ import (
 
 // TestHeartbeatsEndALoss: a leader that was found lost, and leads on, can be found lost again.
 func TestHeartbeatsEndALoss(t *testing.T) {
-	links := New(nil, Options{Replica: &replica.Replica{}, Timing: Timing{Heartbeat: time.Hour, Election: time.Hour, Lease: time.Hour}})
+	timing := Timing{Heartbeat: time.Hour, Election: time.Hour, Lease: time.Hour}
+	links := New(nil, Options{Replica: &replica.Replica{}, Timing: timing, Changed: func() {}})
 	heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("lb1")}, Term: 1}
 	links.noteLeader(heartbeat)
 	links.lost["lb1"], links.lost["lb2"] = Loss{}, Loss{}
