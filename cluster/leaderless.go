@@ -24,24 +24,39 @@ func (l *loop) updateWasLeaderless() {
 		l.wasLeaderless = true
 	case l.wasLeaderless && leader != "":
 		role := cmp.Or(l.replica.State().Members[leader].Role, l.replica.StoredLog.State.State().Members[leader].Role)
-		l.wasLeaderless = role == fsm.RoleWitness
+		l.wasLeaderless, l.review = role == fsm.RoleWitness, nil
 	}
 }
 
-// startReviewIfDue starts to look for a recovered cluster, and to ask the cloud for the holders. Until then this leader is not ready.
+// review is one search for a recovered cluster, with one question to the cloud about each address.
+type review struct {
+	endedAt time.Time // zero while it runs
+	holders []string  // see readAllHolders
+}
+
+// isRunning reports whether the review has begun, and has not ended. r may be nil.
+func (r *review) isRunning() bool { return r != nil && r.endedAt.IsZero() }
+
+// startReviewIfDue starts a review, and this leader is not ready until that has ended. A review outlasts its term, and serves the
+// next term too if that follows soon, because terms may be shorter than a review.
 func (l *loop) startReviewIfDue() {
-	t := l.lead
 	if !l.wasLeaderless || l.replica.ClusterID() == "" {
 		return
 	}
-	t.reviewing = true
+	isRecent := l.review != nil && time.Since(l.review.endedAt) < lostTermLifetime
+	if isRecent || l.review.isRunning() {
+		l.lead.review = l.review
+		return
+	}
+	r := &review{}
+	l.review, l.lead.review = r, r
 	l.wg.Go(func() {
 		var search sync.WaitGroup
-		search.Go(func() { l.searchForRecovery(t.ctx) })
-		holders := l.readAllHolders(t.ctx)
+		search.Go(func() { l.searchForRecovery(l.ctx) })
+		holders := l.readAllHolders(l.ctx)
 		search.Wait()
 		l.postToLoop(func(l *loop) {
-			t.reviewing, t.reviewedHolders = false, holders
+			r.endedAt, r.holders = time.Now(), holders
 			l.updateReadiness()
 		})
 	})
@@ -71,7 +86,10 @@ func (n *Node) readAllHolders(ctx context.Context) []string {
 // a move, and to undo it would only cut the clients' connections again.
 func (l *loop) adoptManualMoves() {
 	t, r := l.lead, l.readRaft()
-	for i, instance := range t.reviewedHolders {
+	if t.review == nil {
+		return
+	}
+	for i, instance := range t.review.holders {
 		ip, found := l.cfg.FloatingIPs[i], r.state.MemberWith(instance).ID
 		logged, a := r.state.Claims[ip].Holder, t.addressOf(ip)
 		if logged == "" || found == logged || found == r.state.Orders[ip].To {

@@ -30,7 +30,7 @@ type leaderSearch struct {
 // leader does not hear. Until it has found such a member, it keeps asking the other leaders.
 func (l *loop) findBetterInformed(d placement.Decision, leaders []placement.Candidate, now time.Time) (placement.Candidate, bool) {
 	t := l.lead
-	if now.Sub(t.since) < searchInterval {
+	if now.Sub(t.leadsSince()) < searchInterval {
 		return placement.Candidate{}, false
 	}
 	if !slices.ContainsFunc(d.Placements, isStranded) {

@@ -105,7 +105,7 @@ func (n *Node) loggedCandidate(s raft.Server, r reading) placement.Candidate {
 func (l *loop) decide(r reading) placement.Decision {
 	t := l.lead
 	v := l.loggedView(r)
-	v.Since, v.Memory = t.since, t.memory
+	v.Since, v.Memory = t.leadsSince(), t.memory
 	if t.comparison != nil {
 		v.Round, t.comparison.round = t.comparison.round, nil
 	}
@@ -160,7 +160,7 @@ func (l *loop) addCloudAnswers(v *placement.Address, r reading) {
 }
 
 // addProbeAnswer updates c with the member's answer to the last probe. A member that holds an address counts as reachable until it
-// has had time to answer a new leader.
+// has had time to answer a new leader, in this term and in the lost terms before it.
 func (l *loop) addProbeAnswer(c *placement.Candidate, holds bool, now time.Time) {
 	p := l.lead.peers[c.Member.ID]
 	var answered time.Time
@@ -170,7 +170,7 @@ func (l *loop) addProbeAnswer(c *placement.Candidate, holds bool, now time.Time)
 		c.Member, c.Report, answered = p.contact.Member, &report, p.answeredAt
 		c.CaughtUp = p.contact.LastIndex+maxLag >= p.expectedIndex // Its answer cannot know of the entries since.
 	} else if holds {
-		answered = l.lead.since
+		answered = l.lead.waitsSince(c.Member.ID)
 	}
 	loss, lost := l.transport.Lost(c.Member.ID)
 	c.Reachable = !lost && now.Sub(answered) < probeAnswerLifetime
