@@ -25,6 +25,9 @@ type Contact struct {
 	// Voting is set while the node writes a term or a vote to its disk, or is about to stand for election. Earlier releases never
 	// set it.
 	Voting bool `json:"voting,omitempty"`
+	// DiskStalled is set while the node's writes fail, or are so slow that it could hardly take part in an election. Earlier
+	// releases never set it.
+	DiskStalled bool `json:"disk_stalled,omitempty"`
 	// Voter is set when the node's own raft configuration names it as a voter.
 	Voter bool `json:"voter"`
 	// LeaderID and LeaderAddress name the leader that the node follows, if it knows one.

@@ -29,7 +29,7 @@ func (m *Meter) ExplainTimeout(err error, member string, others []view.Finding) 
 	if !errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), advice.Text) {
 		return err
 	}
-	if fsync := m.latestWriteTime() / fsyncsPerWrite; fsync > slowFsync {
+	if fsync := m.LatestWriteTime() / fsyncsPerWrite; fsync > slowFsync {
 		explained := fmt.Errorf("%w. The disk of %s is slow: an fsync takes %v", err, member, fsync.Round(10*time.Millisecond))
 		return remedy.Add(explained, "%s", advice)
 	}

@@ -91,8 +91,8 @@ func (m *Meter) WriteTime() time.Duration {
 	return slices.Sorted(slices.Values(m.recent))[(len(m.recent)-1)/2]
 }
 
-// latestWriteTime returns how long the last write took, or for how long an unfinished write has been running if that is longer.
-func (m *Meter) latestWriteTime() time.Duration {
+// LatestWriteTime returns how long the last write took, or for how long an unfinished write has been running if that is longer.
+func (m *Meter) LatestWriteTime() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var longest time.Duration

@@ -1,6 +1,7 @@
 package walk
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -182,7 +183,7 @@ func (m *machine) describeForDaemon() host.Machine {
 	p := process{m, m.process}
 	bootedAt := m.bootedAt
 	config := host.Machine{
-		Member: m.member, Spread: m.spread, Local: m.provider == layer2,
+		Member: m.member, Spread: m.spread, Heartbeat: cmp.Or(m.heartbeat, lanHeartbeat), Local: m.provider == layer2,
 		Disk: m.disk, AwaitWrite: m.newDiskQueue(), Transport: m.transport, Dial: p.dial, Linked: p.isLinked, Connect: p.connectPrivately,
 		Outside: m.outsideOptions(), Compare: m.compareWithHolder, Boottime: func() time.Duration { return time.Since(bootedAt) },
 		Notify: func(e fsm.Event) { m.locked(func() { m.events = append(m.events, e) }) },

@@ -30,6 +30,12 @@ const (
 	layer2 provider = "layer2"
 )
 
+// The heartbeat timeouts of `timing: lan`, and of a cluster that `buoy setup` has created.
+const (
+	lanHeartbeat   = 300 * time.Millisecond
+	setupHeartbeat = 900 * time.Millisecond
+)
+
 // shape describes how a site is set up: its members, its provider and its options.
 type shape struct {
 	priorities []int // 0 is a witness
@@ -38,6 +44,7 @@ type shape struct {
 	spread     bool
 	provider   provider
 	moveTime   time.Duration // how long the cloud takes; 1 s if it is 0
+	heartbeat  time.Duration // lanHeartbeat if it is 0
 	bridge     bool
 	moveAfter  time.Duration // with the bridge; 5 s if it is 0
 	// weighted gives the check of HAProxy a weight, so that its failure is no FAULT.
@@ -47,8 +54,9 @@ type shape struct {
 }
 
 func (s shape) String() string {
-	return fmt.Sprintf("%v %s pair=%v addresses=%d spread=%v move=%v bridge=%v weighted=%v previous=%v", s.priorities,
-		cmp.Or(s.provider, "DigitalOcean"), s.pair, s.addresses, s.spread, s.moveTime, s.bridge, s.weighted, s.previous)
+	return fmt.Sprintf("%v %s pair=%v addresses=%d spread=%v move=%v bridge=%v weighted=%v previous=%v heartbeat=%v", s.priorities,
+		cmp.Or(s.provider, "DigitalOcean"), s.pair, s.addresses, s.spread, s.moveTime, s.bridge, s.weighted, s.previous,
+		cmp.Or(s.heartbeat, lanHeartbeat))
 }
 
 // The usual shapes. lb1 has the address at first. Among equals, the member with the highest number is next.

@@ -31,6 +31,9 @@ var walkShapes = []shape{
 
 func drawShape(seed uint64, random *rand.Rand) shape {
 	s := walkShapes[seed%uint64(len(walkShapes))]
+	if seed%2 == 0 { // The number of shapes is odd, so each gets both timings.
+		s.heartbeat = setupHeartbeat
+	}
 	providers := []provider{digitalOcean, digitalOcean, hetzner}
 	if s.addresses < 2 { // An instance has only one Elastic IP.
 		providers = append(providers, aws)

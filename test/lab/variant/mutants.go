@@ -110,6 +110,7 @@ func writeMutants() []Variant {
 				"which is P1 too: an old epoch after a new one.",
 			Edits: []Edit{
 				{At: "leadership-lost", New: "$ && leads"},
+				{At: "lease", New: never},
 				{At: "not-leading", New: "l.lead == nil || !l.lead.isReady()"},
 				{At: "ticket-lost", New: never},
 				{At: "ticket-term", New: never},

@@ -35,7 +35,7 @@ func Start(m host.Machine) (host.Daemon, error) {
 	dir.Logs, dir.Stable, dir.Snapshots, dir.TestWrite = store, store, m.Disk.Snapshots, store.testWrite
 	cfg := cluster.Config{
 		Cluster: "web", Member: convert[fsm.Member](m.Member), Dir: dir,
-		Timing:    cluster.Timing{Heartbeat: 300 * time.Millisecond, Election: 300 * time.Millisecond, Lease: 150 * time.Millisecond},
+		Timing:    cluster.Timing{Heartbeat: m.Heartbeat, Election: m.Heartbeat, Lease: m.Heartbeat / 2},
 		Transport: func(raft.ServerAddressProvider) peernet.RaftTransport { return newHeartbeatTransport(m.Transport) },
 		Peers:     peers{m}, Linked: m.Linked, Connect: m.Connect, Ports: []uint16{80},
 		FloatingIPs: m.FloatingIPs, Spread: m.Spread, VerifyInterval: 30 * time.Second,

@@ -46,6 +46,7 @@ type Machine struct {
 	Member      fsm.Member
 	FloatingIPs []netip.Addr
 	Spread      bool
+	Heartbeat   time.Duration // as in the key timing
 	// Provider is nil on a witness. Local, MaxPerInstance and SelfTestProvesWrite describe it, as in cluster.Config.
 	Provider            assigner.Provider
 	Local               bool

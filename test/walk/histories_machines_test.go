@@ -1,0 +1,128 @@
+package walk
+
+import (
+	"slices"
+	"time"
+)
+
+var (
+	onLayer2           = threeRanked.withProvider(layer2)
+	threeOnBothTimings = onShapes(onLayer2.withSetupTiming(), threeRanked)
+)
+
+// withSetupTiming returns a copy of the shape with the timers that `buoy setup` writes.
+func (s shape) withSetupTiming() shape {
+	s.heartbeat = setupHeartbeat
+	return s
+}
+
+// hungFsync makes a write take a minute.
+const hungFsync = 30 * time.Second
+
+// poorMachines are the histories in which packets get lost, or storage stalls.
+var poorMachines = []history{
+	{"short terms replace a lost holder", onShapes(threeRanked, threeEqual, twoAndWitness), func(s *site) {
+		s.lb(1).powerOff()
+		s.keepEndingTerms(20*time.Second, s.allClientsServed)
+	}},
+	{"short terms replace a lost holder after a time without a leader", onShapes(twoAndWitness, threeRanked), func(s *site) {
+		s.lb(2).cutFrom(s.lb(3))
+		s.lb(1).powerOff()
+		s.advance(10 * time.Second)
+		s.keepEndingTerms(20*time.Second, s.allClientsServed)
+	}},
+	{"short terms end the grace of a holder whose daemon has died", onShapes(threeRanked, twoAndWitness), func(s *site) {
+		s.lb(1).killDaemon()
+		s.keepEndingTerms(40*time.Second, func() bool { return s.holder() != s.lb(1) })
+	}},
+	{"all disks hang", threeOnBothTimings, func(s *site) { s.stallDisksHarmlessly(hungFsync, s.machines...) }},
+	{"the disks of the standbys hang", threeOnBothTimings, func(s *site) { s.stallDisksHarmlessly(hungFsync, s.lb(2), s.lb(3)) }},
+	{"each fsync takes 4 s", threeOnBothTimings, func(s *site) { s.stallDisksHarmlessly(4*time.Second, s.machines...) }},
+	{"the leader's disk hangs while a standby is off", threeOnBothTimings, func(s *site) {
+		s.lb(3).powerOff()
+		s.stallDisksHarmlessly(hungFsync, s.lb(1))
+	}},
+	{"the leader's disk hangs while no standby could serve", onShapes(onLayer2), func(s *site) {
+		s.lb(2).setFaults(haproxyDies)
+		s.lb(3).setFaults(haproxyDies)
+		s.stallDisksHarmlessly(hungFsync, s.lb(1))
+	}},
+	{"only the leader's disk hangs", threeOnBothTimings, func(s *site) {
+		setFsyncTime(hungFsync, s.lb(1))
+		s.wantHolder(s.lb(2), 40*time.Second)
+		setFsyncTime(0, s.lb(1))
+	}},
+	{"a leader is cut off while its disk hangs", onShapes(onLayer2.withSetupTiming(), onLayer2), func(s *site) {
+		setFsyncTime(hungFsync, s.lb(1))
+		s.causeLogEntry()
+		s.lb(1).setFaults(func(f *faults) { f.isolated = true })
+		for range 500 {
+			s.advance(10 * time.Millisecond)
+			if n := s.countCarriers(); n > 1 {
+				s.failf("%d machines have the address: %s", n, s.describe())
+				break
+			}
+		}
+		s.wantHolder(s.lb(2), time.Second)
+		setFsyncTime(0, s.lb(1))
+	}},
+	{"a leader whose disk has hung leads on after a short cut", onShapes(onLayer2), func(s *site) {
+		setFsyncTime(5*time.Second, s.machines...)
+		s.causeLogEntry()
+		s.lb(2).cutFrom(s.lb(3)) // The standbys cannot elect anybody.
+		s.lb(1).setFaults(func(f *faults) { f.isolated = true })
+		s.advance(time.Second)
+		s.lb(1).setFaults(func(f *faults) { f.isolated = false })
+		setFsyncTime(0, s.machines...)
+		s.wantServed(time.Minute)
+	}},
+}
+
+// causeLogEntry makes the leader begin to store an entry, so that raft's main loop waits for the disk.
+func (s *site) causeLogEntry() {
+	s.lb(3).setFaults(func(f *faults) { f.sideCheck = true })
+	s.advance(stepInterval)
+}
+
+// keepEndingTerms lets the link between lb2 and lb3 fail again and again, so that no term lasts a second, until isDone returns true.
+func (s *site) keepEndingTerms(limit time.Duration, isDone func() bool) {
+	for began := time.Now(); !isDone(); {
+		if time.Since(began) > limit {
+			s.failf("no failover within %v: %s", limit, s.describe())
+			return
+		}
+		s.lb(2).cutFrom(s.lb(3))
+		s.advance(250 * time.Millisecond)
+		s.changeAndPropagate(func() { s.lb(2).setCut(s.lb(3), false) })
+		for restored := time.Now(); s.leader() == nil && time.Since(restored) < 2*time.Second; {
+			s.advance(20 * time.Millisecond)
+		}
+		s.advance(400 * time.Millisecond)
+	}
+}
+
+// stallDisksHarmlessly makes each fsync on the machines take this long for 100 s. No daemon may end, and lb1 must serve throughout.
+func (s *site) stallDisksHarmlessly(fsyncTime time.Duration, machines ...*machine) {
+	countStarts := func() (n int) {
+		for _, m := range s.machines {
+			n += m.process
+		}
+		return n
+	}
+	starts := countStarts()
+	isHarmed := func() bool { return countStarts() != starts || !s.allClientsServed() || s.holder() != s.lb(1) }
+	setFsyncTime(fsyncTime, machines...)
+	if s.await(100*time.Second, isHarmed) {
+		s.failf("daemons were started %d times: %s", countStarts()-starts, s.describe())
+	}
+	setFsyncTime(0, machines...)
+	s.advance(2 * time.Minute) // The disks recover at different times, which may move the address.
+	s.wantServed(time.Second)
+}
+
+// countCarriers returns how many machines have the first address on their interface.
+func (s *site) countCarriers() int {
+	carriers := slices.Clone(s.machines)
+	s.locked(func() { carriers = slices.DeleteFunc(carriers, func(m *machine) bool { return !m.carries(s.ips[0]) }) })
+	return len(carriers)
+}
