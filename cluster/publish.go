@@ -25,6 +25,9 @@ func (l *loop) publishStatus(r reading, d placement.Decision, lead *leaderState)
 	l.lastLeader.update(r)
 	b := statusBuilder{Node: l.Node, reading: r, decision: d, lead: lead, formerAddresses: l.formerAddresses, elections: len(l.elections)}
 	b.lastLeaderContact, b.findings = l.lastLeader.contactAt, l.unfinishedElectionFindings(r.now)
+	if lead != nil {
+		b.findings = append(b.findings, l.portGaps.findings(r.now)...)
+	}
 	s := b.build()
 	l.published.Store(&snapshot{status: s, decision: d})
 	if !r.replayed {

@@ -99,7 +99,7 @@ func (n *Node) Contact() fsm.Contact {
 		LastIndex: n.replica.Raft.LastIndex(), AppliedIndex: n.replica.Raft.AppliedIndex(),
 		Voting: n.transport.IsVoting(), Voter: n.replica.IsVoter(n.cfg.Member.ID),
 		Member: member, Report: report, Hint: n.hint.Load(), Bridge: n.bridge.Load(), Founders: n.Members.Founders(),
-		DiskStalled: n.isDiskStalled(),
+		DiskStalled: n.isDiskStalled(), ClientPorts: n.clientPorts.Load(),
 	}
 	view.AddFindings(&c, n.ownWarnings())
 	c.LeaderID, c.LeaderAddress = n.replica.Leader()

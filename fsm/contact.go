@@ -51,8 +51,18 @@ type Contact struct {
 	Invited []string `json:"invited,omitempty"`
 	// Bridge is the state of the bridge on the machine, or nil if no bridge runs.
 	Bridge *Bridge `json:"bridge,omitempty"`
+	// ClientPorts is nil if the node does not know at which ports its balancer serves clients.
+	ClientPorts *ClientPorts `json:"client_ports,omitempty"`
 	// Hint lists the floating IPs that the machine seems to hold. It is nil if they are not known now.
 	Hint *Hint `json:"hint,omitempty"`
+}
+
+// ClientPorts says at which ports a balancer serves the clients of the floating IPs, whether buoy.yaml names them or not.
+type ClientPorts struct {
+	// Served has the first and the last port of each range at which it serves them now.
+	Served [][2]uint16 `json:"served"`
+	// Used are the ports at which it has served them while it had an address. Of a range, only the two ends are listed.
+	Used []uint16 `json:"used,omitempty"`
 }
 
 // Finding is a warning of a member on its way to the leader. Package view explains the fields.

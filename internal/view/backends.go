@@ -71,7 +71,8 @@ func (s Status) clientErrorsFinding(v placement.Verdict, m Member) Finding {
 		advice = remedy.Advise("correct the use_backend rules and their maps in haproxy.cfg there")
 	case len(ports) > 0:
 		fact = fmt.Sprintf("HAProxy does not listen at %s on %s", fsm.ListBackends(ports), holder)
-		advice = remedy.Advise("correct the bind lines in haproxy.cfg there, or ports in buoy.yaml")
+		advice = remedy.Advise("correct the bind lines in haproxy.cfg there. If the port is retired, correct ports in buoy.yaml on each balancer: %s",
+			remedy.Setup)
 	case len(down) > 0:
 		fact, advice = fmt.Sprintf("HAProxy on %s has no working server for %s", holder, fsm.ListBackends(down)), adviceStartServers
 	case len(failing) > 0:

@@ -34,7 +34,8 @@ const (
 const (
 	NoNetwork         Code = "no_network"         // it reaches neither another member nor the cloud
 	Unanswered        Code = "unanswered"         // it does not answer the others
-	PortClosed        Code = "port_closed"        // it leads, and another member cannot connect to it
+	PortClosed        Code = "port_closed"        // it is up, and another member cannot open a new connection to it
+	HandshakeFails    Code = "handshake_fails"    // it is up, and the TLS handshake of another member's new connection fails
 	Ineligible        Code = "ineligible"         // it may not have an address, and its checks do not say why
 	CatchingUp        Code = "catching_up"        // it lacks the newest entries of the log
 	Damped            Code = "damped"             // its faults have moved the address too often
@@ -56,6 +57,7 @@ const (
 	Stalls              Code = "stalls"               // it hangs for longer than its check waits, and a move does not help
 	Backends            Code = "backends"             // some requests fail, backup servers answer, or it lacks what clients use
 	PortsChanged        Code = "ports_changed"        // haproxy.cfg serves clients at other ports than buoy.yaml names
+	PortMissing         Code = "port_missing"         // it lacks a port at which a holder has served clients, and which buoy.yaml omits
 	HAProxyLines        Code = "haproxy_lines"        // haproxy.cfg has lost lines that the check needs
 	HAProxyWouldFail    Code = "haproxy_would_fail"   // HAProxy does not accept haproxy.cfg; only root can find that out
 	PubliclyUnreachable Code = "publicly_unreachable" // clients would not reach it

@@ -59,6 +59,7 @@ const (
 	RepairStartHAProxy   Repair = "start_haproxy"   // start haproxy.service
 	RepairRestartHAProxy Repair = "restart_haproxy" // restart haproxy.service
 	RepairPorts          Repair = "update_ports"    // write the ports of haproxy.cfg, and a monitor URL there, into buoy.yaml
+	RepairPortList       Repair = "review_ports"    // as RepairPorts, but only if an operator agrees: the list may be intended
 	RepairHAProxyLines   Repair = "haproxy_lines"   // add the stats socket and the monitor-uri to haproxy.cfg
 	RepairBridgeLines    Repair = "bridge_lines"    // bring the bridge's lines in haproxy.cfg up to date, and reload HAProxy
 	RepairStartBridge    Repair = "start_bridge"    // start buoy-bridge.service

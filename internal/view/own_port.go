@@ -29,15 +29,20 @@ func (s Status) isAboutOwnSilence(f Finding) bool {
 	return f.Member == s.Self && (f.Code == Unanswered || f.Code == PortClosed)
 }
 
-// UnreachedLeader returns a finding about the leader if this node follows it, but could not query it for its view. The
-// leader opens its own connections, so it does not notice that its port is closed. The next leader would consider it lost.
-func (s Status) UnreachedLeader() []Finding {
-	leader, known := s.Leader()
-	if !known || !slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == OwnView }) {
-		return nil
-	}
-	fact := fmt.Sprintf("%s cannot reach %s at %s", s.Self, leader.ID, leader.Address)
-	return []Finding{NewFinding(PortClosed, fact).Advise("open that port in the firewall there. The status there has the command: %s", remedy.Status).About(leader.ID)}
+// ClosedPortFinding returns the warning that the member called from cannot open a new connection to target, which is up.
+func ClosedPortFinding(from string, target Member) Finding {
+	port := portOf(target.Address)
+	fact := fmt.Sprintf("%s cannot open a new connection to %s on port %s, which a failover needs", from, target.ID, port)
+	return NewFinding(PortClosed, fact).About(target.ID).
+		Advise("allow this port between all members, in the firewalls of both machines and of the network. With ufw, there: %s",
+			remedy.Commandf("sudo ufw allow %s/tcp", port))
+}
+
+// FailedHandshakeFinding is ClosedPortFinding for a target that accepts the connection, but whose TLS handshake fails with err.
+func FailedHandshakeFinding(from string, target Member, err error) Finding {
+	fact := fmt.Sprintf("%s cannot complete a TLS handshake with %s on port %s, which a failover needs", from, target.ID, portOf(target.Address))
+	return NewFinding(HandshakeFails, fact).About(target.ID).WithDetails(err.Error()).
+		Advise("compare the secrets, certificates and clocks of both. Run on %s: %s", from, remedy.Doctor)
 }
 
 // adviseOnOwnPort returns what to do if the others cannot reach this node.
@@ -50,6 +55,7 @@ func (s Status) adviseOnOwnPort() remedy.Advice {
 }
 
 // ownPort returns the port at which the other members reach this node.
-func (s Status) ownPort() string {
-	return s.Node.Address[strings.LastIndexByte(s.Node.Address, ':')+1:]
-}
+func (s Status) ownPort() string { return portOf(s.Node.Address) }
+
+// portOf returns the port of an address of the form host:port.
+func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }

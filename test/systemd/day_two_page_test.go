@@ -13,6 +13,7 @@ import (
 type dayTwoPage struct {
 	installToken, rotateSecret            string
 	twoAddresses, restart, disableAddress string
+	correctPorts                          string
 	invite, join, updateBridge            string
 	leave, purge, pause, keepAddress      string
 
@@ -24,7 +25,7 @@ func readDayTwoPage(t *testing.T) (page dayTwoPage) {
 	text := readManualPage(t, "day-two.md")
 	blocks := findBlocks(text)
 	fields := []*string{
-		&page.installToken, &page.rotateSecret, &page.twoAddresses, &page.restart, &page.disableAddress,
+		&page.installToken, &page.rotateSecret, &page.twoAddresses, &page.restart, &page.disableAddress, &page.correctPorts,
 		&page.invite, &page.join, &page.updateBridge, &page.leave, &page.purge, &page.pause, &page.keepAddress,
 	}
 	if len(blocks) != len(fields) {

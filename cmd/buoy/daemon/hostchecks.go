@@ -10,6 +10,9 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/healthcheck"
+	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -33,6 +36,22 @@ type hostCheck struct {
 
 	// confirmed holds what two runs in a row have found. It is nil until the first run has ended.
 	confirmed atomic.Pointer[[]view.Finding]
+}
+
+// addHostChecks creates all host checks. They use the node and the monitor only once they run.
+func (p *parts) addHostChecks(peers *api.Peers) {
+	leaderView := func(ctx context.Context) view.Status {
+		return nodeAPI{node: p.node, peers: peers, port: p.port}.fetchLeaderView(ctx)
+	}
+	leaderUnreached := make(chan struct{}, 1)
+	installation := &installationWatcher{
+		config: p.current.Load, status: leaderView, bridge: &p.bridge, leaderUnreached: leaderUnreached,
+		checks:      func() []healthcheck.Status { return p.monitor.Statuses() },
+		reportPorts: func(ports *fsm.ClientPorts) { p.node.SetClientPorts(ports) },
+	}
+	connections := connectionTester{status: leaderView, dial: p.port.DialAPI, ownView: func() view.Status { return p.node.Status() }}
+	p.hostChecks = append(newHostChecks(p.current.Load, &p.certificates),
+		newInstallationCheck(installation), newConnectionCheck(connections, leaderUnreached), p.newNextStartCheck())
 }
 
 // newHostChecks returns the checks of this machine. current returns the configuration in use. The check of the
@@ -73,7 +92,7 @@ func (c *hostCheck) runPeriodically(ctx context.Context, log hclog.Logger) {
 		if ctx.Err() != nil {
 			return
 		}
-		confirmed := slices.DeleteFunc(slices.Clone(current), func(f view.Finding) bool { return !hasCode(previous, f.Code) })
+		confirmed := slices.DeleteFunc(slices.Clone(current), func(f view.Finding) bool { return !hasFinding(previous, f) })
 		logFindingChanges(log, c.confirmedFindings(), confirmed)
 		c.confirmed.Store(&confirmed)
 		previous = current
@@ -96,19 +115,20 @@ func (c *hostCheck) runOnce(ctx context.Context) []view.Finding {
 	return c.run(ctx)
 }
 
-func hasCode(found []view.Finding, code view.Code) bool {
-	return slices.ContainsFunc(found, func(f view.Finding) bool { return f.Code == code })
+// hasFinding reports whether one of the findings has the code of wanted, and is about the same member.
+func hasFinding(found []view.Finding, wanted view.Finding) bool {
+	return slices.ContainsFunc(found, func(f view.Finding) bool { return f.Code == wanted.Code && f.Member == wanted.Member })
 }
 
 // logFindingChanges logs each finding that has appeared or disappeared.
 func logFindingChanges(log hclog.Logger, before, now []view.Finding) {
 	for _, f := range now {
-		if !hasCode(before, f.Code) {
+		if !hasFinding(before, f) {
 			log.Warn("this machine needs attention", "check", f.Code, "error", f.Text)
 		}
 	}
 	for _, f := range before {
-		if !hasCode(now, f.Code) {
+		if !hasFinding(now, f) {
 			log.Info("check passes again", "check", f.Code)
 		}
 	}

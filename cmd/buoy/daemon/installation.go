@@ -11,6 +11,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -20,8 +21,6 @@ const (
 	installationInterval = 20 * time.Second
 	// installationConfirmDelay is longer than a reload of HAProxy, and than the bridge needs to connect to a new daemon.
 	installationConfirmDelay = 3 * time.Second
-	// leaderConnectTimeout leaves time for one lost packet.
-	leaderConnectTimeout = 1500 * time.Millisecond
 	// maxHAProxyFileSize limits the memory and the time that the daemon spends on haproxy.cfg. The doctor reads larger files.
 	maxHAProxyFileSize = 1 << 20
 )
@@ -33,7 +32,11 @@ type installationWatcher struct {
 	status func(context.Context) view.Status // the leader's view, if it answers
 	checks func() []healthcheck.Status
 	bridge *bridgeState
+	// leaderUnreached gets a signal when the leader could not be asked, so that its port is tested at once.
+	leaderUnreached chan<- struct{}
+	reportPorts     func(*fsm.ClientPorts)
 
+	ports      portTracker
 	localAddrs []netip.Addr // the local address of each floating IP; nil until the metadata service has answered
 	seen       []netip.Addr // the local addresses that have been on an interface of this machine
 }
@@ -46,8 +49,15 @@ func newInstallationCheck(w *installationWatcher) *hostCheck {
 // findFaults returns what is wrong with the installation now.
 func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	cfg, status := w.config(), w.status(ctx)
-	if _, isMember := status.Own(); !isMember || cfg.Node.Role == config.RoleWitness {
-		return checkLeadersPort(ctx, status)
+	if lacksLeaderView(status) {
+		select {
+		case w.leaderUnreached <- struct{}{}:
+		default: // A signal is pending already.
+		}
+	}
+	own, isMember := status.Own()
+	if !isMember || cfg.Node.Role == config.RoleWitness {
+		return nil
 	}
 	if w.localAddrs == nil {
 		if localAddrs, err := wiring.LocalAddrs(ctx, cfg); err == nil {
@@ -59,24 +69,13 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 		Config: cfg, LocalAddrs: w.localAddrs, HAProxy: readHAProxy(process), Cause: cause,
 		Balancers: hostcheck.Balancers(status), BridgeInUse: status.BridgeInUse(),
 	}
-	found := slices.Concat(w.trackLocalAddrs(cfg), in.CompareWithCheck(), checkLeadersPort(ctx, status))
+	w.reportPorts(w.ports.update(process, in.ListClientPorts, status.Holds(own)))
+	found := slices.Concat(w.trackLocalAddrs(cfg), in.CompareWithCheck())
 	if plan, known := in.PlanBridge(); known {
 		found = append(found, in.CheckBridge(plan)...)
 	}
 	if w.bridge.lastReport() == nil && (in.BridgeInUse || w.bridge.hasWorked()) && hostcheck.IsUnitEnabled("", "buoy-bridge.service") {
 		found = append(found, hostcheck.StoppedBridge(cfg.Node.ID))
-	}
-	return found
-}
-
-// checkLeadersPort returns a finding if this node could not ask its leader because that port is closed. A leader that is only slow
-// still accepts a connection.
-func checkLeadersPort(ctx context.Context, status view.Status) []view.Finding {
-	found := status.UnreachedLeader()
-	ctx, cancel := context.WithTimeout(ctx, leaderConnectTimeout)
-	defer cancel()
-	if leader, _ := status.Leader(); found == nil || network.Connect(ctx, leader.Address) == nil {
-		return nil
 	}
 	return found
 }

@@ -3,6 +3,7 @@ package haproxycfg
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -50,11 +51,38 @@ func (r *Running) ListOmittedPorts(h Host) []uint16 {
 	return omitted
 }
 
+// ListClientPorts returns the first and the last port of each range at which HAProxy serves clients now, at a local address of the
+// floating IPs. It reports false if the port of such a bind line is unknown.
+func (r *Running) ListClientPorts(h Host) (ranges [][2]uint16, known bool) {
+	f := parseFile(r.content, r.env)
+	for _, s := range f.sections {
+		if !f.hasSite(s) {
+			continue
+		}
+		for _, b := range s.binds {
+			getsClients := func(local netip.Addr) bool { return !b.addr.IsValid() || b.addr == local || b.isWildcardFor(local) }
+			ports := [2]uint16{uint16(b.firstPort), uint16(b.lastPort)}
+			switch {
+			case !slices.ContainsFunc(h.LocalAddrs, getsClients), slices.Contains(ranges, ports):
+				continue
+			case b.firstPort == 0:
+				return nil, false
+			case b.isOpen():
+				ranges = append(ranges, ports)
+			}
+		}
+	}
+	return ranges, true
+}
+
+// isOpen reports whether something listens at the bind's first port. It also reports true if the address is unknown.
+func (b bind) isOpen() bool {
+	return !b.dialAddress().Addr().IsValid() || hasListeningSocket(b.dialAddress())
+}
+
 // findOpenSiteBinds returns the binds that serve clients, except those at which nothing listens.
 func (f *file) findOpenSiteBinds(h Host) []bind {
-	return slices.DeleteFunc(f.findSiteBinds(h), func(b bind) bool {
-		return b.dialAddress().Addr().IsValid() && !hasListeningSocket(b.dialAddress())
-	})
+	return slices.DeleteFunc(f.findSiteBinds(h), func(b bind) bool { return !b.isOpen() })
 }
 
 // ErrOtherUser means that HAProxy runs as another user. Root must not execute that user's program.

@@ -152,6 +152,15 @@ func (in Installation) findMovedPorts(monitor *url.URL) (served []uint16, moved 
 	return served, len(served) > 0 && len(unbound) > 0 && (monitorGone || slices.ContainsFunc(served, isNew))
 }
 
+// ListClientPorts returns the first and the last port of each range at which HAProxy serves the clients of the floating IPs. It
+// reports false if they cannot be known.
+func (in Installation) ListClientPorts() (ranges [][2]uint16, known bool) {
+	if in.HAProxy == nil || in.LocalAddrs == nil {
+		return nil, false
+	}
+	return in.HAProxy.ListClientPorts(in.HAProxyHost())
+}
+
 // PlanBridge returns what haproxy.cfg lacks for the bridge. It reports false if that cannot be known.
 func (in Installation) PlanBridge() (haproxycfg.Plan, bool) {
 	private := in.Config.Node.Advertise.Addr()

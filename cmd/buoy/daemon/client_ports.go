@@ -1,0 +1,47 @@
+package daemon
+
+import (
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// maxPortRanges limits what each answer to a probe says about ports. With more ranges, the ports count as unknown.
+const maxPortRanges = 128
+
+// portTracker follows at which ports HAProxy serves clients. The zero value is ready for use.
+type portTracker struct {
+	process   int // the process of HAProxy that ports describes; 0 if they are not known
+	ports     fsm.ClientPorts
+	wasHolder bool // at the last update
+}
+
+// update returns the ports of the HAProxy with this process ID, or nil if they are not known. It calls read once for each process,
+// because a later change of haproxy.cfg has no effect until the next reload.
+func (t *portTracker) update(process int, read func() (ranges [][2]uint16, known bool), isHolder bool) *fsm.ClientPorts {
+	hasHeld := isHolder || t.wasHolder // The address may have left just after a reload.
+	t.wasHolder = isHolder
+	if process != t.process {
+		ranges, known := read()
+		if !known || len(ranges) > maxPortRanges {
+			t.process = 0
+			return nil
+		}
+		t.process, t.ports.Served = process, ranges
+	}
+	if process == 0 {
+		return nil
+	}
+	if hasHeld {
+		var used []uint16
+		for _, r := range t.ports.Served {
+			used = append(used, r[0], r[1])
+		}
+		if len(t.ports.Used) < 2*maxPortRanges { // Otherwise the ports of former configurations are forgotten.
+			used = append(used, t.ports.Used...)
+		}
+		slices.Sort(used)
+		t.ports.Used = slices.Compact(used)
+	}
+	return new(t.ports)
+}

@@ -1,0 +1,31 @@
+package daemon
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestPortTracker(t *testing.T) {
+	var tracker portTracker
+	for _, step := range []struct {
+		name     string
+		process  int
+		port     uint16 // in haproxy.cfg; 0 if the file cannot be read
+		isHolder bool
+		want     string
+	}{
+		{"a standby", 10, 80, false, "&{[[80 80]] []}"},
+		{"it gets the address", 10, 80, true, "&{[[80 80]] [80]}"},
+		{"an edit without a reload", 10, 81, true, "&{[[80 80]] [80]}"},
+		{"a reload, and a move right after it", 11, 81, false, "&{[[81 81]] [80 81]}"},
+		{"a reload on the standby", 12, 82, false, "&{[[82 82]] [80 81]}"},
+		{"HAProxy is down", 0, 0, false, "<nil>"},
+		{"the file cannot be read", 13, 0, false, "<nil>"},
+		{"it can be read again", 13, 83, false, "&{[[83 83]] [80 81]}"},
+	} {
+		read := func() ([][2]uint16, bool) { return [][2]uint16{{step.port, step.port}}, step.port > 0 }
+		if got := fmt.Sprint(tracker.update(step.process, read, step.isHolder)); got != step.want {
+			t.Errorf("%s: got %s, want %s", step.name, got, step.want)
+		}
+	}
+}

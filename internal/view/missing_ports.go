@@ -1,0 +1,21 @@
+package view
+
+import (
+	"fmt"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/remedy"
+)
+
+// MissingPortsFinding returns the warning that HAProxy on member lacks ports at which a holder has served clients. The balancer
+// called other has the first of them.
+func MissingPortsFinding(member string, ports []uint16, other string) Finding {
+	var names []string
+	for _, port := range ports[:min(len(ports), fsm.MaxNames)] {
+		names = append(names, fmt.Sprint("port ", port))
+	}
+	fact := fmt.Sprintf("HAProxy on %s does not serve clients at %s, although %s does", member, fsm.ListNames(names, len(ports)), other)
+	return NewFinding(PortMissing, fact).About(member).
+		Advise("give haproxy.cfg the same bind lines on all balancers, and reload HAProxy where you have changed it: %s",
+			remedy.Command("sudo systemctl reload haproxy"))
+}
