@@ -127,7 +127,7 @@ func (s *scene) followRecipe(page httpsPage) {
 	}
 	for _, m := range s.machines {
 		m.replace("/etc/haproxy/haproxy.cfg", lastLine, page.httpsLines+lastLine)
-		m.run(page.addPort)
+		m.typeBlock(page.addPort, answerYes)
 		m.run(`grep -F 'ports: [80, 443]' /etc/buoy/buoy.yaml`)
 	}
 	for _, m := range slices.Backward(s.machines) {

@@ -13,6 +13,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
+	"github.com/buoy-lb/buoy/internal/limits"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -34,27 +35,38 @@ func (d *doctor) examineListeners(ctx context.Context) []Finding {
 	return slices.Concat(found, d.examineAdvertisedAddr(ctx), d.examineSitePorts())
 }
 
-// examineSitePorts warns if HAProxy serves clients on none of the ports in buoy.yaml. By default these ports come from
-// the URLs of the health checks. A frontend with only a monitor-uri may answer there, even while the site is down.
+// examineSitePorts warns if the ports in buoy.yaml differ from those at which HAProxy serves clients. By default these ports come
+// from the URLs of the health checks. A frontend with only a monitor-uri may answer there, even while the site is down.
 func (d *doctor) examineSitePorts() []Finding {
-	in := d.installation()
-	if in.err != nil || len(d.Config.Ports) == 0 || len(in.CompareWithCheck()) > 0 {
+	in, ports := d.installation(), d.Config.Ports
+	if in.err != nil || len(ports) == 0 || len(in.CompareWithCheck()) > 0 {
 		return nil // examineBridge or examineHAProxyConfig says why.
 	}
 	haproxy := in.HAProxy
 	plan := haproxy.Propose(in.HAProxyHost())
-	sites := plan.Ports
-	named := func(port uint16) bool { return slices.Contains(d.Config.Ports, port) }
-	switch {
-	case slices.ContainsFunc(sites, named), slices.ContainsFunc(plan.OmittedPorts, named):
-		return nil
-	case len(sites) == 0:
+	if len(plan.Ports) == 0 {
 		return []Finding{newWarning("arrival", "see which frontend is disabled, or has no servers",
-			"HAProxy serves no clients: in %s, port %s only answers the check", haproxy.Path, haproxycfg.FormatPorts(d.Config.Ports))}
+			"HAProxy serves no clients: in %s, port %s only answers the check", haproxy.Path, haproxycfg.FormatPorts(ports))}
 	}
-	return []Finding{newWarning("arrival", fmt.Sprintf("write `ports: [%s]` in %s", haproxycfg.FormatPorts(sites), d.Path),
-		"HAProxy serves clients at port %s, but buoy tests port %s: it would not notice that the site is down",
-		haproxycfg.FormatPorts(sites), haproxycfg.FormatPorts(d.Config.Ports))}
+	isNamed := func(port uint16) bool { return slices.Contains(ports, port) }
+	served, unbound := haproxy.ComparePorts(in.HAProxyHost(), ports)
+	unnamed := slices.DeleteFunc(served, isNamed)
+	var harm string
+	switch {
+	case !slices.ContainsFunc(plan.Ports, isNamed) && !slices.ContainsFunc(plan.OmittedPorts, isNamed):
+		harm = "it would not notice that the site is down"
+	case len(unbound) > 0:
+		harm = "it takes the lack of " + haproxycfg.DescribePorts(unbound, " and ") + " for a fault"
+	case len(unnamed) > 0 && len(ports) < limits.MaxPorts:
+		harm = "the address would not move if HAProxy lost " + haproxycfg.DescribePorts(unnamed, " or ")
+	default:
+		return nil
+	}
+	sites := haproxycfg.FormatPorts(plan.Ports)
+	f := newWarning("arrival", fmt.Sprintf("unless that is intended, write `ports: [%s]` in %s, which this offers to do: %q", sites, d.Path, "sudo buoy setup"),
+		"HAProxy serves clients at port %s, but buoy tests port %s: %s", sites, haproxycfg.FormatPorts(ports), harm)
+	f.Repair = view.RepairPortList
+	return []Finding{f}
 }
 
 // examineLocalAddr examines whether this machine has the local address of ip, and whether the load balancer listens
@@ -165,7 +177,7 @@ func (d *doctor) listenRemedy(at string) string {
 	if !d.checksHAProxy() {
 		remedy = "make it listen there too"
 	}
-	return remedy + "; or, if clients use other ports, set those in " + d.Path + ", such as ports: [80, 443]"
+	return remedy + "; or, if clients do not use that port, list only the ports that they use under `ports` in " + d.Path
 }
 
 // canConnect reports whether a TCP connection to address succeeds within a second.

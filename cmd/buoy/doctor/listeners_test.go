@@ -121,7 +121,7 @@ func TestArrivalOfOtherBalancers(t *testing.T) {
 	d.Config.Ports = []uint16{closed}
 	d.wantArrival(t, "problem the load balancer does not listen at "+at+"packets to",
 		"warning the load balancer does not listen at "+at+"the other members")
-	if found := d.examineListeners(t.Context()); !strings.Contains(found[0].Remedy, "make it listen there too; or, if clients use other ports") {
+	if found := d.examineListeners(t.Context()); !strings.Contains(found[0].Remedy, "make it listen there too; or, if clients do not use that port") {
 		t.Errorf("remedy %q", found[0].Remedy)
 	}
 	d.Config.Ports = nil

@@ -31,7 +31,7 @@ const (
 // repairOrder lists the repairs that this build knows. A repair may depend on the repairs before it.
 var repairOrder = []view.Repair{
 	view.RepairFileOwners, view.RepairAddress, view.RepairStartHAProxy, view.RepairRestartHAProxy, view.RepairPorts,
-	view.RepairHAProxyLines, view.RepairBridgeLines, view.RepairStartBridge, view.RepairEnableUnits,
+	view.RepairPortList, view.RepairHAProxyLines, view.RepairBridgeLines, view.RepairStartBridge, view.RepairEnableUnits,
 }
 
 // repair is one change to this machine. Several findings may call for the same repair.
@@ -83,7 +83,8 @@ func (s *Setup) repairAll(ctx context.Context, m *machineFacts) (found []doctor.
 		}
 		found, err = s.examineAfterRepairs(ctx, m, made)
 	}
-	if failures == nil && !s.Print && len(listRepairs(found, nil)) > 0 {
+	optional := []repair{{kind: view.RepairPortList}}
+	if failures == nil && !s.Print && len(listRepairs(found, optional)) > 0 {
 		failures = errUnrepaired
 	}
 	return found, failures, err
@@ -120,6 +121,9 @@ func (s *Setup) awaitRepairsNoticed(ctx context.Context, made []repair) {
 
 // offerRepair prints the findings that call for r and what would change, prompts, and makes the change.
 func (s *Setup) offerRepair(ctx context.Context, m *machineFacts, r repair, found []doctor.Finding) error {
+	if r.kind == view.RepairPortList && s.Yes {
+		return errNothingChanged // A port may be omitted on purpose, so only a person decides.
+	}
 	s.printText("")
 	for _, f := range found {
 		if newRepair(f.Repair, f.Address) == r {
@@ -137,6 +141,8 @@ func (s *Setup) offerRepair(ctx context.Context, m *machineFacts, r repair, foun
 		return s.offerHAProxyStart(ctx, "restart")
 	case view.RepairPorts, view.RepairHAProxyLines:
 		return s.offerCheckRepair(ctx, m, r.kind)
+	case view.RepairPortList:
+		return s.offerPortList(ctx, m)
 	case view.RepairBridgeLines:
 		return s.offerBridgeLines(ctx, m)
 	case view.RepairEnableUnits:

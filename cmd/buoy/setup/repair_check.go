@@ -12,6 +12,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/atomicfile"
@@ -59,6 +60,15 @@ func (s *Setup) offerCheckRepair(ctx context.Context, m *machineFacts, kind view
 		return err
 	}
 	return s.runOnUnit(ctx, "try-restart", bridgeUnit) // The bridge reads buoy.yaml only when it starts.
+}
+
+// offerPortList offers to write HAProxy's ports into buoy.yaml. The old list may be intended, so it is no error if nobody can answer.
+func (s *Setup) offerPortList(ctx context.Context, m *machineFacts) error {
+	err := s.offerCheckRepair(ctx, m, view.RepairPorts)
+	if _, unanswered := errors.AsType[*prompt.UnansweredError](err); unanswered {
+		return errNothingChanged
+	}
+	return err
 }
 
 // rereadHAProxy finds HAProxy again, because an earlier repair may have started it or changed its file. It returns what a
