@@ -37,8 +37,8 @@ func TestTimingGuide(t *testing.T) {
 		t.Fatal(err)
 	}
 	named := regexp.MustCompile("(?m)^\\| `timing: ([^`]+)` ").FindAllStringSubmatch(string(data), -1)
-	if len(named) != 3 {
-		t.Fatalf("%d settings in the table, want 3", len(named))
+	if len(named) != 4 {
+		t.Fatalf("%d settings in the table, want 4", len(named))
 	}
 	example, err := os.ReadFile(filepath.Join(root, "examples", "buoy.yaml"))
 	if err != nil {

@@ -11,6 +11,9 @@
 
 cluster: web                # the same on all machines
 
+# For a new cluster, set this on all machines. It tolerates short pauses and lost packets.
+# timing: {heartbeat: 900ms}
+
 node:
   listen:                   # <- this machine's address in the private network, such as 10.114.0.2
 

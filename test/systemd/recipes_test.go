@@ -61,6 +61,18 @@ func TestRecipes(t *testing.T) {
 	lb1.needsAReload()
 	restarted()
 	lb3.hidesItsSecrets()
+
+	lb1.keepsDefaultTiming(lb1.applyPuppet(), "/^timing:/,+1d")
+	lb2.keepsDefaultTiming(lb2.playAnsible(), "/^timing:/d")
+}
+
+// keepsDefaultTiming removes the timing that the recipe has written, as if an earlier recipe had set m up. Running the recipe again
+// must not bring it back. The daemon does not read the file meanwhile, because the recipe finds nothing to change.
+func (m *machine) keepsDefaultTiming(recipe, removal string) {
+	m.t.Helper()
+	m.run("buoy check | grep 'heartbeat 900ms'; sed -i '" + removal + "' /etc/buoy/buoy.yaml; cp /etc/buoy/buoy.yaml earlier.yaml")
+	m.t.Log(m.start(recipe)())
+	m.run("cmp earlier.yaml /etc/buoy/buoy.yaml; buoy check | grep 'heartbeat 300ms'")
 }
 
 // start runs a script that may take minutes. The result waits for it and returns what it printed.
@@ -113,7 +125,7 @@ func (m *machine) puppet(secret string) string {
 	m.writeFile("/root/puppet/data/secrets.yaml", "buoy::secret: "+secret+
 		"buoy::token: "+token+`
 buoy::package: {ensure: installed, provider: dpkg, source: /root/buoy.deb}
-buoy::config: {timing: wan, provider: {digitalocean: {api_url: "http://`+router+`/"}}}
+buoy::config: {provider: {digitalocean: {api_url: "http://`+router+`/"}}}
 `)
 	return m.applyPuppet()
 }
@@ -163,7 +175,6 @@ func (m *machine) ansible(secret string) string {
 	m.t.Helper()
 	m.balances()
 	m.copyFolder("examples/ansible")
-	m.replace("/root/ansible/roles/buoy/templates/buoy.yaml.j2", "priority:", "timing: wan\npriority:")
 	m.writeFile("/root/ansible/group_vars/balancers/vault.yml", "buoy_secret: "+secret+"buoy_token: "+token+`
 buoy_deb: /root/buoy.deb
 buoy_provider: {digitalocean: {api_url: "http://`+router+`/"}}
@@ -202,7 +213,6 @@ func (m *machine) cloudInit() string {
 	m.replace(seed+"/user-data",
 		"https://api.digitalocean.com/", "http://"+router+"/",
 		"digitalocean: {}", "digitalocean: {api_url: http://"+router+"/}",
-		"bootstrap_expect: 3", "timing: wan\n      bootstrap_expect: 3",
 		"https://github.com/buoy-lb/buoy/releases/download/v0.1.0/buoy_0.1.0_amd64.deb", "file:///root/buoy.deb")
 	m.writeFile(seed+"/meta-data", "instance-id: "+m.name+"\n")
 	m.writeFile("/etc/cloud/cloud.cfg.d/99-test.cfg", `

@@ -248,14 +248,13 @@ func readReadme(t *testing.T) readme {
 	}
 }
 
-// configuration is m's, as lb1's is shown. Only the API is elsewhere, and nothing here is about the
-// speed of elections: the machine that all of this runs on may be busy.
+// configuration is m's, as lb1's is shown. Only the API is elsewhere.
 func (r readme) configuration(m *machine) string {
 	priority := map[string]string{"lb1": "110", "lb2": "105", "lb3": "100"}[m.name]
 	return strings.NewReplacer(
 		"id: lb1", "id: "+m.name, "listen: 10.114.0.2", "listen: "+m.address, "priority: 110", "priority: "+priority,
 		"digitalocean: {}", "digitalocean: {api_url: http://"+router+"/}",
-	).Replace(r.yaml) + "timing: wan\n"
+	).Replace(r.yaml)
 }
 
 // install returns the manual's commands that install buoy on the machine, and that create the cluster (on lb1) or join it.

@@ -6,6 +6,13 @@ import (
 	"strings"
 )
 
+// newClusterHeartbeat tolerates the pauses and lost packets of rented machines. It is not the default, because all members of a
+// cluster must have the same timers.
+const newClusterHeartbeat = "900ms"
+
+// NewClusterTiming is the line of buoy.yaml with the timers for a new cluster.
+const NewClusterTiming = "timing: {heartbeat: " + newClusterHeartbeat + "}\n"
+
 // MachineSettings holds the settings of buoy.yaml that apply to one machine only.
 type MachineSettings struct {
 	Node Node // Listen is required. Fields that are zero get their defaults.
@@ -41,6 +48,10 @@ func Compose(shared string, o MachineSettings) (string, error) {
 	}
 	if o.Pair {
 		top = top.withKey("pair", true)
+	}
+	if timing := top.findChild("timing"); len(timing) == 1 && timing[0] == (pair{"heartbeat", newClusterHeartbeat}) {
+		const comment = "  # tolerates short pauses; the same on all members"
+		top = top.withKey("timing", literal("{heartbeat: "+newClusterHeartbeat+"}"+comment))
 	}
 	text := top.String()
 	_, err := Parse(d.name, []byte(text))

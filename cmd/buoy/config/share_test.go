@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 var newNode = Node{Listen: netip.MustParseAddrPort("10.114.0.3:7400")}
@@ -168,6 +169,22 @@ func TestComposeErrors(t *testing.T) {
 	for shared, want := range map[string]string{"": "is empty", "cluster: web": "floating_ips: missing", "a: [": "not valid YAML"} {
 		if _, err := Compose(shared, MachineSettings{Node: newNode}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", shared, err)
+		}
+	}
+}
+
+// TestNewClusterTimingIsInherited: each machine gets the line with its comment, and a cluster without the key stays without it.
+func TestNewClusterTimingIsInherited(t *testing.T) {
+	own := MachineSettings{Node: Node{ID: "lb2", Listen: netip.MustParseAddrPort("10.114.0.3:7400")}}
+	for timing, want := range map[string]time.Duration{NewClusterTiming: 900 * time.Millisecond, "": 300 * time.Millisecond} {
+		first, err := Parse("first", []byte(minimal+timing))
+		if err != nil {
+			t.Fatal(err)
+		}
+		second, _ := compose(t, first, RoleBalancer, own)
+		third, _ := compose(t, second, RoleBalancer, own)
+		if hasLine := strings.Contains(third.Source, "timing: {heartbeat: 900ms}  # "); third.Timing.Heartbeat != want || hasLine != (timing != "") {
+			t.Errorf("from %q, the third machine gets:\n%s", timing, third.Source)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/buoy-lb/buoy/cluster/peernet"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
@@ -57,7 +58,8 @@ func formatSharedConfig(ips []netip.Addr, provider string) string {
 	for _, ip := range ips {
 		list = append(list, fmt.Sprintf("%q", ip))
 	}
-	return fmt.Sprintf("cluster: %s\nfloating_ips: [%s]\nprovider:\n  %s\n", defaultClusterName, strings.Join(list, ", "), provider)
+	return fmt.Sprintf("cluster: %s\nfloating_ips: [%s]\nprovider:\n  %s\n%s",
+		defaultClusterName, strings.Join(list, ", "), provider, config.NewClusterTiming)
 }
 
 // planSecretFile adds a file with a secret to the plan, unless the file has this content already.

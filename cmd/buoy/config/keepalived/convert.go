@@ -278,7 +278,7 @@ func (c *conversion) explainIgnoredPriorities() {
 // explainTiming writes a comment on advert_int, which has no direct counterpart in buoy.
 func (c *conversion) explainTiming() {
 	if n := c.readLast("advert_int"); n != nil {
-		c.writeComment(0, "advert_int %s (%s): buoy has timing instead. With lan, the default, it replaces a silent holder after 0.3 s",
+		c.writeComment(0, "advert_int %s (%s): buoy has timing instead. For a new cluster, add on all members: timing: {heartbeat: 900ms}",
 			n.arg(1), c.formatPosition(n.at))
 	}
 }

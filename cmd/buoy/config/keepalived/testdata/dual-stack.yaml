@@ -8,7 +8,7 @@ node:
 peers: []                           # TODO: the other members (buoy has no multicast): two more, one may be a witness
 
 priority: 110
-# advert_int 0.1 (dual-stack.conf:6): buoy has timing instead. With lan, the default, it replaces a silent holder after 0.3 s
+# advert_int 0.1 (dual-stack.conf:6): buoy has timing instead. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 floating_ips: [192.168.1.100, 192.168.1.101, "2001:db8::100", "2001:db8::101"]
 provider:

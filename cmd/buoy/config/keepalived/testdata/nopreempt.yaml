@@ -9,7 +9,7 @@ peers: []                           # TODO: the other members (buoy has no multi
 
 priority: 150
 preempt: false                      # still takes over from a holder whose weighted check fails (nopreempt.conf:23)
-# advert_int 1 (nopreempt.conf:27): buoy has timing instead. With lan, the default, it replaces a silent holder after 0.3 s
+# advert_int 1 (nopreempt.conf:27): buoy has timing instead. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 floating_ips: [192.168.1.100]
 provider:

@@ -15,6 +15,12 @@
   no_log: true
   notify: Reload buoy
 
+- name: Read the present configuration, whose timing must stay
+  ansible.builtin.slurp:
+    src: /etc/buoy/buoy.yaml
+  register: buoy_present
+  failed_when: false            # Without the file, the node has no configuration yet.
+
 - name: Configure buoy
   ansible.builtin.template:
     src: buoy.yaml.j2

@@ -7,6 +7,8 @@
 # @param peers   The addresses of all members. Without it they are collected from PuppetDB, to
 #                which each exports its own. The first runs then fail until all have done so.
 # @param package Attributes of the package, for instance {ensure => '1.2.0'}.
+# @param initial_timing The key timing for a node that has no configuration yet. It must be the same
+#                on all members, so any other node keeps its timing, unless $config has that key.
 class buoy (
   Hash[String[1], Data]          $config,
   Sensitive[String[1]]           $secret,
@@ -14,9 +16,20 @@ class buoy (
   Integer[1, 9]                  $members = 3,
   Optional[Array[String[1]]]     $peers   = undef,
   Hash[String[1], Data]          $package = { 'ensure' => 'installed' },
+  Optional[Data]                 $initial_timing = undef,
 ) {
   $file    = '/etc/buoy/buoy.yaml'
   $cluster = "buoy-${config['cluster']}"
+
+  if $facts['buoy_configured'] {
+    $timing = $facts['buoy_configured']['kept']
+  } elsif $initial_timing {
+    $timing = { 'timing' => $initial_timing }
+  } else {
+    $timing = {}
+  }
+  # With $config first, the keys keep their order in the file. Its own timing wins.
+  $settings = $config + $timing + $config
 
   package { 'buoy':
     * => $package,
@@ -48,7 +61,7 @@ class buoy (
   concat::fragment { 'buoy.yaml':
     target  => $file,
     order   => '1',
-    content => to_yaml($config + { 'bootstrap_expect' => $members }),
+    content => to_yaml($settings + { 'bootstrap_expect' => $members }),
   }
   concat::fragment { 'buoy.yaml, peers':
     target  => $file,
