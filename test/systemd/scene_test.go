@@ -127,10 +127,15 @@ func formatPrivateAddress(index int) string { return fmt.Sprintf("10.114.0.%d", 
 func onLayer2(t *testing.T) *scene {
 	t.Helper()
 	s := newScene(t)
-	newNetwork(t)
+	s.bootOnLayer2()
+	return s
+}
+
+func (s *scene) bootOnLayer2() {
+	s.t.Helper()
+	newNetwork(s.t)
 	const free = "10.114.0.100"
 	s.first = answer{question: regexp.MustCompile(`^Code or free address: ?$`), text: free}
 	s.deliver = func() (at, via string) { return free, "" }
 	s.boot()
-	return s
 }
