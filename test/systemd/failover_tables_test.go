@@ -4,15 +4,41 @@ package systemd
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/buoy-lb/buoy/test/releases"
 )
 
 // Each test of this file measures one table of docs/benchmarks.md.
+
+// The systems of several tables.
+var (
+	buoyFromSetup      = failoverSystem{"buoy", func(s *failoverScene) { s.startBuoy("plain") }}
+	buoyWithLAN        = failoverSystem{"buoy with `lan`", func(s *failoverScene) { s.startBuoy("lan") }}
+	defaultKeepalived  = newKeepalivedSystem("keepalived, default timers", defaultAdvert)
+	tolerantKeepalived = newKeepalivedSystem("keepalived, tuned for the same pause", tolerantAdvert)
+	tunedKeepalived    = newKeepalivedSystem("keepalived, well tuned", tunedAdvert)
+)
+
+func newKeepalivedSystem(name, advert string) failoverSystem {
+	return failoverSystem{name, func(s *failoverScene) { s.startKeepalived("plain", advert) }}
+}
+
+// The faults of several tables.
+var (
+	haproxyHangs  = failoverFault{name: "HAProxy hangs", begin: signalWorker(unix.SIGSTOP), end: signalWorker(unix.SIGCONT)}
+	machineIsLost = failoverFault{
+		name:  "the machine is lost",
+		begin: func(m *machine) { runOnHost(m.t, "ip", "link", "set", m.name, "nomaster") },
+		end:   func(m *machine) { runOnHost(m.t, "ip", "link", "set", m.name, "master", "vpc") },
+	}
+)
 
 // TestFiguresOfFailovers writes into the README and the benchmarks how long clients get no answer when the holder fails.
 func TestFiguresOfFailovers(t *testing.T) {
@@ -23,22 +49,123 @@ func TestFiguresOfFailovers(t *testing.T) {
 	s.measureTable(&figures, failoverTable{
 		command: "make failovers ONLY=Failovers", cloud: 3 * time.Second, samples: 5,
 		systems: []failoverSystem{
-			{"buoy with the bridge", func(s *failoverScene) { s.startBuoy(true) }},
-			{"buoy", func(s *failoverScene) { s.startBuoy(false) }},
-			{"keepalived, well tuned", func(s *failoverScene) { s.startKeepalived("plain") }},
+			{"buoy with the bridge", func(s *failoverScene) { s.startBuoy("bridged") }},
+			buoyFromSetup, defaultKeepalived, tolerantKeepalived,
 		},
 		faults: []failoverFault{
-			{name: "HAProxy crashes, and systemd restarts it", begin: signalWorker(unix.SIGKILL)},
-			{name: "HAProxy hangs", begin: signalWorker(unix.SIGSTOP), end: signalWorker(unix.SIGCONT)},
-			{
-				name:  "the machine is lost",
-				begin: func(m *machine) { runOnHost(m.t, "ip", "link", "set", m.name, "nomaster") },
-				end:   func(m *machine) { runOnHost(m.t, "ip", "link", "set", m.name, "master", "vpc") },
-			},
+			{name: "HAProxy crashes, and systemd restarts it", begin: signalWorker(unix.SIGKILL)}, haproxyHangs, machineIsLost,
 		},
 	})
 	publish(t, "README.md", "failovers", figures.Headline())
 	publish(t, "docs/benchmarks.md", "failovers", figures.Markdown())
+}
+
+// TestFiguresOfShortTimers measures what `timing: lan` gains, beside a keepalived with short timers.
+func TestFiguresOfShortTimers(t *testing.T) {
+	figures := beginFailoverFigures(t)
+	s := installFailoverSystems(newScene(t))
+	killed := failoverFault{
+		name:  "HAProxy is killed, and stays down",
+		begin: func(m *machine) { m.run("pkill -KILL haproxy") },
+		end:   func(m *machine) { m.run("systemctl start haproxy") },
+	}
+	runOnAll(s.machines, `mkdir /etc/systemd/system/haproxy.service.d
+		printf '[Service]\nRestart=no\n' >/etc/systemd/system/haproxy.service.d/stay-down.conf; systemctl daemon-reload`)
+	s.measureTable(&figures, failoverTable{
+		command: "make failovers ONLY=ShortTimers", cloud: time.Second, samples: 5,
+		systems: []failoverSystem{buoyFromSetup, buoyWithLAN, tunedKeepalived},
+		faults:  []failoverFault{killed, haproxyHangs, machineIsLost},
+	})
+	publish(t, "docs/benchmarks.md", "short-timers", figures.Markdown())
+}
+
+// TestFiguresOfPacketLoss cuts the holder's power while packets between the members get lost.
+func TestFiguresOfPacketLoss(t *testing.T) {
+	figures := beginFailoverFigures(t)
+	s := installFailoverSystems(newScene(t))
+	s.measureTable(&figures, failoverTable{
+		command: "make failovers ONLY=PacketLoss", cloud: time.Second, samples: 11,
+		systems: []failoverSystem{buoyFromSetup, buoyWithLAN, defaultKeepalived},
+		faults: []failoverFault{{
+			name: "the power is cut, at 8 % loss",
+			begin: func(holder *machine) {
+				for _, m := range s.machines {
+					m.losePackets(8)
+				}
+				began := time.Now()
+				time.Sleep(3 * time.Second)
+				s.movedEarly = len(s.cloud.Writes(began)) > 0
+				holder.cutPower()
+			},
+			end: func(holder *machine) {
+				for _, m := range s.machines[1:] {
+					m.removeFirewallRules()
+				}
+				holder.switchOn()
+			},
+			limits: []time.Duration{20 * time.Second, 20 * time.Second},
+		}},
+	})
+	publish(t, "docs/benchmarks.md", "packet-loss", figures.Markdown())
+}
+
+// TestFiguresOfPauses pauses the holder's machine five times in each sample.
+func TestFiguresOfPauses(t *testing.T) {
+	figures := beginFailoverFigures(t)
+	s := installFailoverSystems(newScene(t))
+	pauses := func(d time.Duration) failoverFault {
+		return failoverFault{name: fmt.Sprintf("five pauses of %v s", d.Seconds()), begin: func(m *machine) {
+			for range 5 {
+				m.pause(d)
+				time.Sleep(time.Second + rand.N(time.Second))
+			}
+		}}
+	}
+	s.measureTable(&figures, failoverTable{
+		command: "make failovers ONLY=Pauses", cloud: time.Second, samples: 3,
+		systems: []failoverSystem{buoyFromSetup, buoyWithLAN, tolerantKeepalived, tunedKeepalived},
+		faults:  []failoverFault{pauses(400 * time.Millisecond), pauses(550 * time.Millisecond)},
+	})
+	publish(t, "docs/benchmarks.md", "pauses", figures.Markdown())
+}
+
+// TestFiguresOfCostAtRest wants the daemons that `buoy setup` installs to use less processor time than those of the previous
+// release, whose setup wrote no timing. It only logs its figures.
+func TestFiguresOfCostAtRest(t *testing.T) {
+	beginFailoverFigures(t)
+	s := installFailoverSystems(newScene(t))
+	measure := func(folder string) (used time.Duration) {
+		s.reset()
+		s.startBuoy(folder)
+		time.Sleep(15 * time.Second)
+		before := s.readProcessorTime()
+		time.Sleep(time.Minute)
+		return s.readProcessorTime() - before
+	}
+	now := measure("plain")
+	deb := packRelease(t, releases.Newest, "released.deb")
+	for _, m := range s.machines {
+		m.copyToHome(deb)
+		m.run("systemctl stop buoy; apt install -y --allow-downgrades -o Dpkg::Options::=--force-confold ./released.deb")
+	}
+	previous := measure("lan")
+	t.Logf("in a minute, three daemons and bridges use %v; those of %s use %v", now, releases.Newest, previous)
+	if now >= previous {
+		t.Error("that is not less")
+	}
+}
+
+// readProcessorTime returns how long the daemons and the bridges of all machines have run.
+func (s *failoverScene) readProcessorTime() (used time.Duration) {
+	s.t.Helper()
+	for _, m := range s.machines {
+		for text := range strings.FieldsSeq(m.run("systemctl show --value --property CPUUsageNSec buoy buoy-bridge")) {
+			d, err := time.ParseDuration(text + "ns")
+			m.must(err)
+			used += d
+		}
+	}
+	return used
 }
 
 // TestFiguresOfSlowDisks measures failovers while each fsync is slow on all members.
@@ -47,7 +174,7 @@ func TestFiguresOfSlowDisks(t *testing.T) {
 	s := installFailoverSystems(newSceneWithSlowDisks(t))
 	startBuoyWith := func(delay time.Duration) func(*failoverScene) {
 		return func(s *failoverScene) {
-			s.startBuoy(false)
+			s.startBuoy("plain")
 			s.setFsyncDelay(delay)
 		}
 	}
@@ -56,7 +183,7 @@ func TestFiguresOfSlowDisks(t *testing.T) {
 		systems: []failoverSystem{
 			{"buoy, 100 ms per fsync", startBuoyWith(100 * time.Millisecond)},
 			{"buoy, 250 ms per fsync", startBuoyWith(250 * time.Millisecond)},
-			{"keepalived, any disk", func(s *failoverScene) { s.startKeepalived("plain") }},
+			newKeepalivedSystem("keepalived, any disk", tolerantAdvert),
 		},
 		faults: []failoverFault{
 			{
@@ -91,8 +218,8 @@ func TestFiguresOfStoppedServer(t *testing.T) {
 	s.measureTable(&figures, failoverTable{
 		command: "make failovers ONLY=StoppedServer", cloud: cloudTime, samples: 5,
 		systems: []failoverSystem{
-			{"buoy", func(s *failoverScene) { s.startBuoy(false) }},
-			{"keepalived with `monitor fail`", func(s *failoverScene) { s.startKeepalived("monitored") }},
+			buoyFromSetup,
+			{"keepalived with `monitor fail`", func(s *failoverScene) { s.startKeepalived("monitored", tunedAdvert) }},
 		},
 		faults: []failoverFault{{
 			name:   "its only server stops",

@@ -27,6 +27,8 @@ import (
 type failoverScene struct {
 	*scene
 	cloud *dotest.Server
+	// movedEarly is set by a fault whose preparation has moved the address already. The sample is then repeated.
+	movedEarly bool
 }
 
 // failoverTable says what a table of the benchmarks measures.
@@ -81,9 +83,7 @@ func (s *failoverScene) measureTable(figures *report.Failovers, table failoverTa
 		row := report.OutageRow{Fault: fault.name, Cloud: table.cloud, Systems: make([][]report.Trial, len(table.systems))}
 		for range table.samples {
 			for i, system := range table.systems {
-				s.reset()
-				system.start(s)
-				sample := s.suffer(fault, table.cloud)
+				sample := s.takeSample(system, fault, table.cloud)
 				s.t.Logf("%s; %s: %.0f ms without an answer, %d moves", fault.name, system.name, *sample.Outage, sample.Moves)
 				if i < len(fault.limits) && *sample.Outage > float64(fault.limits[i].Milliseconds()) {
 					s.t.Errorf("want at most %v. The log of lb2:\n%s", fault.limits[i], s.machines[1].runIgnoringStatus(daemonLog))
@@ -95,6 +95,19 @@ func (s *failoverScene) measureTable(figures *report.Failovers, table failoverTa
 	}
 }
 
+// takeSample starts the system anew, and lets it suffer the fault.
+func (s *failoverScene) takeSample(system failoverSystem, fault failoverFault, cloudTime time.Duration) report.Trial {
+	s.t.Helper()
+	for {
+		s.reset()
+		system.start(s)
+		if sample := s.suffer(fault, cloudTime); !s.movedEarly {
+			return sample
+		}
+		s.t.Logf("%s; %s: the address has moved before the fault", fault.name, system.name)
+	}
+}
+
 // daemonLog prints the end of the daemon's log.
 const daemonLog = "journalctl --no-pager --unit buoy --lines 30 --output short-precise"
 
@@ -103,7 +116,8 @@ func (s *failoverScene) keepFiles(folder string) {
 	runOnAll(s.machines, fmt.Sprintf("mkdir -p %[1]s; cp -p /etc/haproxy/haproxy.cfg /etc/buoy/buoy.yaml %[1]s/", folder))
 }
 
-// installFailoverSystems boots the machines, and sets up buoy and keepalived. The folder plain keeps the files from `buoy setup`.
+// installFailoverSystems boots the machines, and sets up buoy and keepalived. The folder plain keeps the files from `buoy setup`,
+// and the folder lan has them without the key timing.
 func installFailoverSystems(empty *scene) *failoverScene {
 	t := empty.t
 	t.Helper()
@@ -120,8 +134,9 @@ func installFailoverSystems(empty *scene) *failoverScene {
 	})
 	s.setUp()
 	s.keepFiles("plain")
+	runOnAll(s.machines, "cp -a plain lan; sed -i /^timing:/d lan/buoy.yaml")
 	for i, m := range s.machines {
-		m.installTunedKeepalived(i)
+		m.installKeepalived(i)
 	}
 	return s
 }
@@ -138,12 +153,10 @@ func (s *failoverScene) reset() {
 	})
 }
 
-func (s *failoverScene) startBuoy(bridged bool) {
+// startBuoy forms a cluster with the files from a folder.
+func (s *failoverScene) startBuoy(folder string) {
 	s.t.Helper()
-	folder := "plain"
-	if bridged {
-		folder = "bridged"
-	}
+	bridged := folder == "bridged"
 	runOnAll(s.machines, fmt.Sprintf("cp -p %[1]s/haproxy.cfg /etc/haproxy/; cp -p %[1]s/buoy.yaml /etc/buoy/; systemctl start haproxy buoy buoy-bridge", folder))
 	lb1 := s.machines[0]
 	lb1.run("buoy init")
@@ -201,9 +214,9 @@ func (s *failoverScene) countMoves(ctx context.Context) (moves int) {
 	return moves
 }
 
-// installTunedKeepalived writes the lab's well-tuned configuration on the machine with this index. It has only the script:
+// installKeepalived writes the lab's well-tuned configuration on the machine with this index. It has only the script:
 // track_process does not work here, because the kernel reports ended processes only to its first namespace.
-func (m *machine) installTunedKeepalived(index int) {
+func (m *machine) installKeepalived(index int) {
 	m.t.Helper()
 	node := lab.KeepalivedNode{
 		Keepalived: lab.Tuned, Name: m.name, Interface: "eth1", Dir: "/usr/local/bin",
@@ -225,9 +238,18 @@ func (m *machine) installTunedKeepalived(index int) {
 	m.run("chmod 755 /usr/local/bin/*; systemctl disable keepalived") // It must not start beside buoy after a power cut.
 }
 
+// These are intervals of keepalived's adverts, in seconds. A backup takes over after 3.45 intervals without an advert, so it
+// tolerates a pause of 2.45 intervals.
+const (
+	defaultAdvert  = "1"
+	tolerantAdvert = "0.25" // tolerates 0.6 s, as buoy's followers do with the timers of `buoy setup`
+	tunedAdvert    = "0.1"
+)
+
 // startKeepalived uses the haproxy.cfg from a folder. It starts lb1 first, so that no backup asks the cloud.
-func (s *failoverScene) startKeepalived(folder string) {
+func (s *failoverScene) startKeepalived(folder, advert string) {
 	s.t.Helper()
+	runOnAll(s.machines, "sed -i 's/advert_int .*/advert_int "+advert+"/' /etc/keepalived/keepalived.conf")
 	start := "cp -p " + folder + "/haproxy.cfg /etc/haproxy/; systemctl start haproxy; systemctl start keepalived"
 	const state = `journalctl --output cat _SYSTEMD_INVOCATION_ID=$(systemctl show --property InvocationID --value keepalived) | grep STATE | tail -n 1`
 	lb1, backups := s.machines[0], s.machines[1:]
