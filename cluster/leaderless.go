@@ -24,7 +24,9 @@ func (l *loop) updateWasLeaderless() {
 		l.wasLeaderless = true
 	case l.wasLeaderless && leader != "":
 		role := cmp.Or(l.replica.State().Members[leader].Role, l.replica.StoredLog.State.State().Members[leader].Role)
-		l.wasLeaderless, l.review = role == fsm.RoleWitness, nil
+		if role != fsm.RoleWitness {
+			l.wasLeaderless, l.review = false, nil
+		}
 	}
 }
 
