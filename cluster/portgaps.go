@@ -44,9 +44,8 @@ type portGaps struct {
 	updatedAt time.Time
 }
 
-// update compares the ports of the balancers, which are given by name. It leaves out the configured ports, because the health
-// checks watch those.
-func (g *portGaps) update(balancers map[string]fsm.ClientPorts, configured []uint16, now time.Time) {
+// update compares the ports of the balancers, which are given by name.
+func (g *portGaps) update(balancers map[string]fsm.ClientPorts, now time.Time) {
 	before := g.since
 	if now.Sub(g.updatedAt) > lostTermLifetime { // Another member has led since.
 		before = nil
@@ -57,7 +56,7 @@ func (g *portGaps) update(balancers map[string]fsm.ClientPorts, configured []uin
 		for _, port := range ports.Used {
 			serves := func(name string) bool { return servesPort(balancers[name], port) }
 			first := slices.IndexFunc(names, serves)
-			if first < 0 || slices.Contains(configured, port) {
+			if first < 0 {
 				continue
 			}
 			g.servedBy[port] = names[first]

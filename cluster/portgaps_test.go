@@ -20,18 +20,17 @@ func TestPortGaps(t *testing.T) {
 		lasts     time.Duration
 		want      []string
 	}{
-		"only on the holder":           {balancers{"lb1": having(8443, web, shop), "lb2": serving(web), "lb3": serving(web)}, 90 * time.Second, []string{"lb2", "lb3"}},
-		"during a deployment":          {balancers{"lb1": having(8443, web, shop), "lb2": serving(web)}, 80 * time.Second, nil},
-		"lost by the holder":           {balancers{"lb1": having(8443, web), "lb2": serving(web, shop)}, 90 * time.Second, []string{"lb1"}},
-		"retired everywhere":           {balancers{"lb1": having(8443, web), "lb2": serving(web)}, time.Hour, nil},
-		"only ever on a standby":       {balancers{"lb1": having(80, web), "lb2": serving(web, shop)}, time.Hour, nil},
-		"within a standby's range":     {balancers{"lb1": having(8443, web, shop), "lb2": serving(web, wide)}, time.Hour, nil},
-		"watched by the health checks": {balancers{"lb1": having(80, web), "lb2": serving(shop)}, time.Hour, nil},
+		"only on the holder":       {balancers{"lb1": having(8443, web, shop), "lb2": serving(web), "lb3": serving(web)}, 90 * time.Second, []string{"lb2", "lb3"}},
+		"during a deployment":      {balancers{"lb1": having(8443, web, shop), "lb2": serving(web)}, 80 * time.Second, nil},
+		"lost by the holder":       {balancers{"lb1": having(8443, web), "lb2": serving(web, shop)}, 90 * time.Second, []string{"lb1"}},
+		"retired everywhere":       {balancers{"lb1": having(8443, web), "lb2": serving(web)}, time.Hour, nil},
+		"only ever on a standby":   {balancers{"lb1": having(80, web), "lb2": serving(web, shop)}, time.Hour, nil},
+		"within a standby's range": {balancers{"lb1": having(8443, web, shop), "lb2": serving(web, wide)}, time.Hour, nil},
 	} {
 		var gaps portGaps
 		began := time.Now()
 		for passed := time.Duration(0); passed <= c.lasts; passed += time.Second {
-			gaps.update(c.balancers, []uint16{80}, began.Add(passed))
+			gaps.update(c.balancers, began.Add(passed))
 		}
 		var got []string
 		for _, f := range gaps.findings(began.Add(c.lasts)) {

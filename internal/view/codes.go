@@ -57,7 +57,7 @@ const (
 	Stalls              Code = "stalls"               // it hangs for longer than its check waits, and a move does not help
 	Backends            Code = "backends"             // some requests fail, backup servers answer, or it lacks what clients use
 	PortsChanged        Code = "ports_changed"        // haproxy.cfg serves clients at other ports than buoy.yaml names
-	PortMissing         Code = "port_missing"         // it lacks a port at which a holder has served clients, and which buoy.yaml omits
+	PortMissing         Code = "port_missing"         // it lacks a port at which a holder has served clients
 	HAProxyLines        Code = "haproxy_lines"        // haproxy.cfg has lost lines that the check needs
 	HAProxyWouldFail    Code = "haproxy_would_fail"   // HAProxy does not accept haproxy.cfg; only root can find that out
 	PubliclyUnreachable Code = "publicly_unreachable" // clients would not reach it
