@@ -16,7 +16,7 @@ const lostTermLifetime = 10 * time.Second
 // were none.
 type lostTerms struct {
 	endedAt time.Time          // of the last term
-	led     time.Duration      // how long the terms have lasted together, since the last one that was not short
+	led     time.Duration      // how long the terms have lasted together, since the last long term or handover
 	silent  map[string]silence // by member ID
 	memory  placement.Memory
 }
@@ -40,7 +40,8 @@ func (s *leaderState) waitsSince(id string) time.Time {
 func (l *loop) sumUpLostTerms(now time.Time) lostTerms {
 	t, reports := l.lead, l.replica.State().Reports
 	sum := lostTerms{endedAt: now, silent: map[string]silence{}, memory: t.memory}
-	if now.Sub(t.since) < lostTermLifetime {
+	// After a handover, the waits of a new leader begin again. They keep members that disagree from passing the leadership around.
+	if now.Sub(t.since) < lostTermLifetime && !t.handingOver {
 		sum.led = now.Sub(t.leadsSince())
 	}
 	for id, p := range t.peers {
