@@ -122,6 +122,41 @@ func TestHistoryStalledDisksOnLayer2(t *testing.T) {
 	s.awaitServedBy(others[0].name, others[1].name)
 }
 
+// TestHistoryCutOffLeaderOnLayer2 cuts the leader's links one after the other, and in the last rounds stalls its disk too.
+func TestHistoryCutOffLeaderOnLayer2(t *testing.T) {
+	s := setUpLayer2(newSceneWithSlowDisks(t))
+	lb1, lb2, lb3 := s.machines[0], s.machines[1], s.machines[2]
+	for round := range 8 {
+		s.awaitServedBy("lb1")
+		if round >= 6 {
+			lb1.setFsyncDelay(8 * time.Second)
+			lb3.runIgnoringStatus("timeout 1 buoy drain") // raft's main loop now waits for the disk.
+		}
+		lb1.addFirewallRules("output ip daddr " + lb2.address + " drop")
+		time.Sleep(time.Duration(round%6+2) * 50 * time.Millisecond)
+		lb1.addFirewallRules("output ip daddr " + lb3.address + " drop")
+		for deadline := time.Now().Add(waitLimit); !s.isCarriedBy(lb2) && !s.isCarriedBy(lb3); time.Sleep(time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("round %d: no standby has taken the address", round)
+			}
+		}
+		if s.isCarriedBy(lb1) {
+			t.Errorf("round %d: two machines have the address", round)
+		}
+		lb1.setFsyncDelay(0)
+		lb1.removeFirewallRules()
+		lb3.awaitOutput("lb1 has the address again", "buoy undrain; buoy transfer lb1 && echo done", "done")
+	}
+}
+
+// isCarriedBy reports whether m has the floating IP of layer2 on its interface. It starts no process, so it takes microseconds.
+func (s *scene) isCarriedBy(m *machine) bool {
+	address, _ := s.deliver()
+	routes, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/fib_trie", m.systemd.PID()))
+	m.must(err)
+	return strings.Contains(string(routes), " "+address+"\n")
+}
+
 func TestHistoryFourSecondsPerFsyncOnLayer2(t *testing.T) {
 	s := setUpLayer2(newSceneWithSlowDisks(t))
 	s.wantNoHarm(func() {

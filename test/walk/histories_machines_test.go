@@ -3,6 +3,8 @@ package walk
 import (
 	"slices"
 	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 var (
@@ -56,15 +58,22 @@ var poorMachines = []history{
 		setFsyncTime(hungFsync, s.lb(1))
 		s.causeLogEntry()
 		s.lb(1).setFaults(func(f *faults) { f.isolated = true })
-		for range 500 {
-			s.advance(10 * time.Millisecond)
-			if n := s.countCarriers(); n > 1 {
-				s.failf("%d machines have the address: %s", n, s.describe())
-				break
-			}
-		}
+		s.wantOneCarrierAtMost(5 * time.Second)
 		s.wantHolder(s.lb(2), time.Second)
 		setFsyncTime(0, s.lb(1))
+	}},
+	{"a leader loses its links one after the other", onShapes(onLayer2.withSetupTiming(), onLayer2), func(s *site) {
+		for gap := 50 * time.Millisecond; gap <= 500*time.Millisecond; gap += 50 * time.Millisecond {
+			s.lb(1).cutFrom(s.lb(2))
+			s.wantOneCarrierAtMost(gap)
+			s.lb(1).cutFrom(s.lb(3))
+			s.wantOneCarrierAtMost(2 * time.Second)
+			s.wantHolder(s.lb(2), time.Second)
+			s.lb(1).repair()
+			s.advance(10 * time.Second)
+			s.mustRequest(fsm.RequestTransfer, s.lb(1))
+			s.advance(20 * time.Second)
+		}
 	}},
 	{"a leader whose disk has hung leads on after a short cut", onShapes(onLayer2), func(s *site) {
 		setFsyncTime(5*time.Second, s.machines...)
@@ -120,9 +129,15 @@ func (s *site) stallDisksHarmlessly(fsyncTime time.Duration, machines ...*machin
 	s.wantServed(time.Second)
 }
 
-// countCarriers returns how many machines have the first address on their interface.
-func (s *site) countCarriers() int {
-	carriers := slices.Clone(s.machines)
-	s.locked(func() { carriers = slices.DeleteFunc(carriers, func(m *machine) bool { return !m.carries(s.ips[0]) }) })
-	return len(carriers)
+// wantOneCarrierAtMost lets duration pass, and fails if two machines have the first address on their interfaces meanwhile.
+func (s *site) wantOneCarrierAtMost(duration time.Duration) {
+	for end := time.Now().Add(duration); time.Now().Before(end); {
+		s.advance(5 * time.Millisecond)
+		carriers := slices.Clone(s.machines)
+		s.locked(func() { carriers = slices.DeleteFunc(carriers, func(m *machine) bool { return !m.carries(s.ips[0]) }) })
+		if len(carriers) > 1 {
+			s.failf("%v have the address: %s", carriers, s.describe())
+			return
+		}
+	}
 }
