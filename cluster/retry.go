@@ -27,7 +27,8 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 	if out.Away {
 		l.noteFoundElsewhere(a, o.IP, out.From, now)
 	}
-	if isOwnFault(err) && l.self.faultOf(causeClaim) == "" { // a self-test tells whether this node or the target is at fault
+	isCauseOpen := l.self.faultOf(causeClaim) == "" || l.hasNewOption(o.IP)
+	if isOwnFault(err) && isCauseOpen { // a self-test tells whether this node or the target is at fault
 		l.selfTest.requestAfter(err, fsm.Refusal{IP: o.IP, Member: o.To}, now)
 	}
 	delay := retryDelay(a.failures, now.Sub(a.failingSince), err)
