@@ -46,9 +46,9 @@ func (p *placer) holdDownForHang(addr Address, holder Candidate) fsm.Reason {
 	case addr.Moving: // The cloud would not accept another move yet, so waiting costs nothing.
 	case len(targets) == 0:
 		return fsm.Reason{}
-	case p.predictService(addr, targets[0]) == wouldServe && !p.isKnownToMissBackends(holder, targets[0]):
+	case p.predictService(addr, targets[0]) == wouldServe && !p.isKnownToMissBackends(holder, targets[0]) && !p.mayStillBeCutOff(addr, targets[0]):
 		return fsm.Reason{}
-	case p.predictService(addr, targets[0]) == wouldNotServe, p.countUnreachable(addr, targets[0]) > 0:
+	case p.predictService(addr, targets[0]) == wouldNotServe, p.countUnreachable(addr, targets[0]) > 0, p.mayStillBeCutOff(addr, targets[0]):
 		// Use the longest hold-down: the holder at least serves between its hangs, while the best standby would probably not
 		// serve at all.
 		return poorTargetReason(targets[0], timesBySymptom[fsm.SymptomHang].maxHoldDown)
@@ -56,6 +56,13 @@ func (p *placer) holdDownForHang(addr Address, holder Candidate) fsm.Reason {
 		why.Code, why.Member = fsm.ReasonPoorTarget, targets[0].displayName()
 	}
 	return why
+}
+
+// mayStillBeCutOff reports whether addr has just left standby because clients could not reach it, and no probe has shown since
+// that they could. At AWS, a former holder cannot be probed for some minutes.
+func (p *placer) mayStillBeCutOff(addr Address, standby Candidate) bool {
+	wasCutOff := addr.LastMove.Code == fsm.ReasonCutOff && addr.LastMove.From == standby.displayName()
+	return wasCutOff && p.now.Sub(addr.LastMove.At) < recentSymptomWindow && p.mightBeUnreachable(addr, standby)
 }
 
 // isKnownToMissBackends reports whether the standby's own report shows that it could not serve all backends and ports that

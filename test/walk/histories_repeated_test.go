@@ -32,6 +32,14 @@ var repeatedFaults = []history{
 		}
 		s.wantHolder(s.lb(1), time.Second)
 	}},
+	{"a short hang does not return the address to a member that was unreachable", onShapes(twoAndWitness.withProvider(aws), twoAndWitness), func(s *site) {
+		s.lb(1).setFaults(firewallShuts)
+		s.wantHolder(s.lb(2), 30*time.Second)
+		s.advance(5 * time.Second)
+		s.lb(2).setFaults(haproxyHangs)
+		s.wantMoves(0, 5*time.Second)
+		s.wantHolder(s.lb(1), 40*time.Second) // A hang that lasts leaves nothing to lose.
+	}},
 	{"a rollout breaks a small site on two of three", onShapes(threeRanked), func(s *site) {
 		breakOnTwoHolders(s, "api")
 		s.wantMoves(0, 2*time.Minute)
