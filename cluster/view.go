@@ -136,6 +136,9 @@ func (s *leaderState) addressOf(ip netip.Addr) *address {
 // addCloudAnswers adds to v what only this leader knows about the address.
 func (l *loop) addCloudAnswers(v *placement.Address, r reading) {
 	a := l.lead.addressOf(v.IP)
+	if o := r.state.Orders[v.IP]; v.Ordered != "" && l.inheritsTrial(o) {
+		v.Holder, v.Moving, v.Ordered = o.To, true, ""
+	}
 	if v.Holder == "" {
 		v.Holder = r.state.MemberWith(a.instance).ID
 	}
@@ -157,6 +160,13 @@ func (l *loop) addCloudAnswers(v *placement.Address, r reading) {
 		// would hand the leadership back at once.
 		v.Away = true
 	}
+}
+
+// inheritsTrial reports whether the former leader has handed over to this node for the order o, because of a symptom such as a
+// hang. With Config.Local, the address has left that leader with its term. The move is then finished even if the symptom has
+// ended: only a recorded move begins a hold-down, so each further hang would cost two elections.
+func (l *loop) inheritsTrial(o fsm.Order) bool {
+	return l.cfg.Local && o.To == l.cfg.Member.ID && o.Failure != fsm.Failure{}
 }
 
 // addProbeAnswer updates c with the member's answer to the last probe. A member that holds an address counts as reachable until it

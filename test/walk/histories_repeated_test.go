@@ -40,6 +40,16 @@ var repeatedFaults = []history{
 		s.wantMoves(0, 5*time.Second)
 		s.wantHolder(s.lb(1), 40*time.Second) // A hang that lasts leaves nothing to lose.
 	}},
+	{"hangs that end during the election stop the handovers", onShapes(onLayer2), func(s *site) {
+		setFsyncTime(40*time.Millisecond, s.machines...)
+		s.startFalseEvidence(falseEvidence{stallEvery: 10 * time.Second, stallTime: 500 * time.Millisecond})
+		s.advance(time.Minute)
+		term := s.status().Raft.Term
+		s.advance(2 * time.Minute)
+		if elections := s.status().Raft.Term - term; elections > 0 {
+			s.failf("%d more elections: %s", elections, s.describe())
+		}
+	}},
 	{"a rollout breaks a small site on two of three", onShapes(threeRanked), func(s *site) {
 		breakOnTwoHolders(s, "api")
 		s.wantMoves(0, 2*time.Minute)
