@@ -2,6 +2,8 @@ package haproxycfg
 
 import (
 	"fmt"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +40,34 @@ func TestOmittedPortsOfAComparison(t *testing.T) {
 	served, _ := r.ComparePorts(host, nil)
 	if omitted := r.ListOmittedPorts(host); len(served) != limits.MaxPorts || !slices.Equal(omitted, []uint16{17, 18}) {
 		t.Errorf("served %v, omitted %v", served, omitted)
+	}
+}
+
+func TestListClientPorts(t *testing.T) {
+	t.Parallel()
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp4", ":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	open := netip.MustParseAddrPort(listener.Addr().String()).Port()
+	site := func(bind string) string { return "frontend www\n  bind " + bind + "\n  default_backend app\n" }
+	for name, test := range map[string]struct {
+		config    string
+		want      [][2]uint16
+		isUnknown bool
+	}{
+		"a site":              {config: site(fmt.Sprintf(":%d", open)), want: [][2]uint16{{open, open}}},
+		"a range":             {config: site("www:8000-8100"), want: [][2]uint16{{8000, 8100}}},
+		"nothing listens yet": {config: site(":1")},
+		"on loopback":         {config: site(fmt.Sprintf("127.0.0.1:%d", open))},
+		"a stats page":        {config: fmt.Sprintf("listen stats\n  bind :%d\n  stats enable\n", open)},
+		"an unknown port":     {config: site(`":${PORT}"`), isUnknown: true},
+	} {
+		got, known := configured(common + test.config).ListClientPorts(host)
+		if !slices.Equal(got, test.want) || known == test.isUnknown {
+			t.Errorf("%s: %v, known %v; want %v", name, got, known, test.want)
+		}
 	}
 }
 
