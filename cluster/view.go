@@ -147,6 +147,9 @@ func (l *loop) addCloudAnswers(v *placement.Address, r reading) {
 	if v.Away {
 		v.FoundAt = r.state.MemberWith(a.instance).ID
 	}
+	if o := r.state.Orders[v.IP]; v.Away && o.To != v.Holder && wasMovedDespite(o, a.instance, v.FoundAt) {
+		v.Ordered = "" // Otherwise the probes that get lost on the way to the holder would keep counting against it.
+	}
 	if !l.cfg.Local {
 		return
 	}
@@ -160,6 +163,15 @@ func (l *loop) addCloudAnswers(v *placement.Address, r reading) {
 		// would hand the leadership back at once.
 		v.Away = true
 	}
+}
+
+// wasMovedDespite reports whether the cloud has declined the order o, and something else has moved the address. instance is where
+// the address is, if anywhere, and member is the ID of the member there, if any.
+func wasMovedDespite(o fsm.Order, instance, member string) bool {
+	if instance == "" {
+		return !o.MayBeUnanswered() // During a move, the address may be nowhere.
+	}
+	return o.Declined > 0 && member != o.To
 }
 
 // inheritsTrial reports whether the former leader has handed over to this node for the order o, because of a symptom such as a
