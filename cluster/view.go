@@ -174,9 +174,9 @@ func wasMovedDespite(o fsm.Order, instance, member string) bool {
 	return o.Declined > 0 && member != o.To
 }
 
-// inheritsTrial reports whether the former leader has handed over to this node for the order o, because of a symptom such as a
-// hang. With Config.Local, the address has left that leader with its term. The move is then finished even if the symptom has
-// ended: only a recorded move begins a hold-down, so each further hang would cost two elections.
+// inheritsTrial reports whether o is a move for a symptom, such as a hang, that this node must carry out as its target. That move is
+// finished even if the symptom has ended during the election, as it would have been in a cloud. Only a recorded move begins a
+// hold-down. Without one, each further hang would cost two elections, during which no machine has a layer2 address.
 func (l *loop) inheritsTrial(o fsm.Order) bool {
 	return l.cfg.Local && o.To == l.cfg.Member.ID && o.Failure != fsm.Failure{}
 }
