@@ -88,13 +88,13 @@ func (c *conversion) explainUnreadStatements() {
 	for _, n := range c.file.findUnread() {
 		keyword := n.words[0]
 		if advice, ok := unsupported[keyword]; ok {
-			c.reportMissingSetting(n, "has no counterpart: "+advice)
+			c.reportMissingSetting(n, "has no counterpart", ": "+advice)
 		} else if slices.Contains(instanceKeywords, keyword) {
-			c.reportMissingSetting(n, "is outside of its vrrp_instance, so keepalived ignores it. TODO: write it there, and convert again")
+			c.reportMissingSetting(n, "is outside of its vrrp_instance, so keepalived ignores it", ". TODO: write it there, and convert again")
 		} else if slices.Contains(unneeded, keyword) {
 			dropped = append(dropped, keyword+" ("+c.formatPosition(n.at)+")")
 		} else {
-			c.reportMissingSetting(n, "is unknown. TODO: a typo?")
+			c.reportMissingSetting(n, "is unknown", ". TODO: a typo?")
 		}
 	}
 	for _, u := range c.skippedUnits {
@@ -128,14 +128,12 @@ func (c *conversion) explainOtherHosts() {
 }
 
 // reportMissingSetting reports a statement that does not become a setting of buoy, in a comment and in the summary. It
-// shows only the beginning of the statement, which is never a secret.
-func (c *conversion) reportMissingSetting(n *statement, why string) {
+// shows only the beginning of the statement, which is never a secret. Only the comment continues with more.
+func (c *conversion) reportMissingSetting(n *statement, why, more string) {
 	what := n.words[0]
 	if n.block && len(n.words) > 1 {
 		what = strings.Join(n.words, " ")
 	}
-	c.writeComment(0, "%s (%s) %s", what, c.formatPosition(n.at), why)
-	short, _, _ := strings.Cut(why, ".")
-	short, _, _ = strings.Cut(short, ": ")
-	c.missing = append(c.missing, config.Printable(c.formatPosition(n.at)+": "+what+" "+short))
+	c.writeComment(0, "%s (%s) %s%s", what, c.formatPosition(n.at), why, more)
+	c.missing = append(c.missing, config.Printable(c.formatPosition(n.at)+": "+what+" "+why))
 }

@@ -56,7 +56,8 @@ func (c *conversion) writeLayer2(virtual []virtualAddress) {
 	var ips []netip.Addr
 	for _, a := range virtual {
 		if a.iface != "" && a.iface != iface {
-			c.reportMissingSetting(a.line, "is left out: one interface carries all addresses, here "+iface+", and this was on "+a.iface+". TODO: a cluster of its own")
+			c.reportMissingSetting(a.line, "is left out",
+				": one interface carries all addresses, here "+iface+", and this was on "+a.iface+". TODO: a cluster of its own")
 			continue
 		}
 		ips = append(ips, a.ip)
