@@ -36,26 +36,29 @@ func NewStatusScreen(out io.Writer) *StatusScreen {
 	return &StatusScreen{out: out}
 }
 
-// agePattern matches the parts of the status that change merely because time passes.
-var agePattern = regexp.MustCompile(`[0-9hms]+ ago|, (under a minute|[0-9]+ (min|h|days))`)
-
 // Show shows s, or err if that is not nil.
 func (sc *StatusScreen) Show(s view.Status, err error) {
+	text := sc.format(s, err)
+	if IsTerminal(sc.out) {
+		redrawFrame(sc.out.(*os.File), text)
+		return
+	}
+	s.Time = time.Time{} // All ages are then 0.
+	if withoutAges := sc.format(s, err); withoutAges != sc.shown {
+		sc.shown = withoutAges
+		fmt.Fprintf(sc.out, "%s\n%s\n", time.Now().Format(time.RFC3339), text)
+	}
+}
+
+// format returns what Show shows.
+func (sc *StatusScreen) format(s view.Status, err error) string {
 	var text strings.Builder
 	if err != nil {
 		Error(&text, err)
 	} else {
 		printStatus(&text, detectPalette(sc.out), s)
 	}
-	if IsTerminal(sc.out) {
-		redrawFrame(sc.out.(*os.File), text.String())
-		return
-	}
-	withoutAges := agePattern.ReplaceAllString(text.String(), "")
-	if withoutAges != sc.shown {
-		sc.shown = withoutAges
-		fmt.Fprintf(sc.out, "%s\n%s\n", time.Now().Format(time.RFC3339), text.String())
-	}
+	return text.String()
 }
 
 // redrawFrame replaces the previous frame.

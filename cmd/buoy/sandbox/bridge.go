@@ -1,12 +1,12 @@
 package sandbox
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 )
 
 // NoBridgeError says why this machine cannot have a bridge.
@@ -14,8 +14,11 @@ type NoBridgeError struct{ Reason string }
 
 func (e *NoBridgeError) Error() string { return e.Reason }
 
-// LacksCapabilities reports whether the kernel has refused the bridge because of its rights.
-func (e *NoBridgeError) LacksCapabilities() bool { return strings.Contains(e.Reason, "CAP_BPF") }
+// LacksCapabilities reports whether the kernel has refused the bridge because of its rights. The bridge is another process,
+// so only the text of the kernel's error is known.
+func (e *NoBridgeError) LacksCapabilities() bool {
+	return strings.Contains(e.Reason, syscall.EPERM.Error())
+}
 
 // StartBridge starts `buoy bridge` beside the node's daemon, unless it is running, and returns when other nodes could
 // serve its clients. The error is a *NoBridgeError if `buoy bridge` ends.
@@ -29,13 +32,14 @@ func (n *Node) StartBridge(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return Poll(ctx, "the bridge of "+n.Name+" to be ready", func(context.Context) error {
+	return Poll(ctx, "the bridge of "+n.Name+" to be ready", func(ctx context.Context) error {
 		if !n.bridge.Running() {
 			log, _ := os.ReadFile(path)
 			lines := strings.Split(strings.TrimSpace(string(log)), "\n")
 			return permanentError{&NoBridgeError{lines[len(lines)-1]}}
 		}
-		if log, err := os.ReadFile(n.LogFile()); err != nil || !bytes.Contains(log, []byte("the bridge is ready")) {
+		status, err := n.Status(ctx)
+		if own, _ := status.Own(); err != nil || !own.UsesBridge {
 			return errors.New("the daemon does not know of it")
 		}
 		return nil
