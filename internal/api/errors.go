@@ -12,6 +12,7 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
 // errorBody is an error as JSON. The HTTP status determines its Go type. In a stream, whose status is already sent, Code does.
@@ -23,6 +24,8 @@ type errorBody struct {
 	LeaderAddress string `json:"leader_address,omitempty"`
 	// Repeatable says that the request may be repeated at the leader. Older builds do not send it.
 	Repeatable bool `json:"repeatable,omitempty"`
+	// Remedy is what to do about a timeout. Error ends with it, and Fact is the rest. Older builds send only Error.
+	Remedy string `json:"remedy,omitempty"`
 	// These are the fields of a fsm.RefusedError.
 	Kind   fsm.RefusalKind `json:"kind,omitempty"`
 	Fact   string          `json:"fact,omitempty"`
@@ -44,6 +47,7 @@ func toErrorBody(err error) errorBody {
 		p.Kind, p.Fact, p.Member = refused.Kind, refused.Fact, refused.Member
 	case errors.Is(err, context.DeadlineExceeded):
 		p.Code = http.StatusGatewayTimeout
+		p.Fact, p.Remedy = remedy.Split(err)
 	}
 	return p
 }
@@ -56,6 +60,9 @@ func (b errorBody) toError() error {
 	case http.StatusConflict:
 		return &fsm.RefusedError{Message: b.Error, Kind: b.Kind, Fact: b.Fact, Member: b.Member}
 	case http.StatusGatewayTimeout:
+		if b.Remedy != "" {
+			return remedy.Add(&causedError{b.Fact, context.DeadlineExceeded}, "%s", b.Remedy)
+		}
 		return &causedError{b.Error, context.DeadlineExceeded}
 	default:
 		return errors.New(b.Error)
@@ -72,7 +79,7 @@ func explainTimeout(err error, waited time.Duration) error {
 	if text == deadline {
 		text = "the daemon has not finished: " + text
 	}
-	if !strings.Contains(text, "; ") {
+	if _, todo := remedy.Split(err); todo == "" {
 		text += `; check "buoy status" and "journalctl -u buoy" before you try again`
 	}
 	return &causedError{strings.ReplaceAll(text, deadline, fmt.Sprintf("timed out after %v", waited.Truncate(time.Second))), err}
