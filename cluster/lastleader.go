@@ -38,7 +38,7 @@ func (l *loop) unfinishedElectionFindings(now time.Time) []view.Finding {
 		return nil
 	}
 	f := view.NewFinding(view.NoLeader, l.cfg.Member.Name+" has been elected, but cannot move the address until a majority has stored its first entry").
-		Advise("if this lasts, look for a slow disk on each member: %s", remedy.Doctor)
+		Because("first entry").Advise("if this lasts, look for a slow disk on each member: %s", remedy.Doctor)
 	f.IsUncertain = !l.replica.Holds(l.cfg.Member.ID)
 	return []view.Finding{f}
 }

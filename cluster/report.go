@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"reflect"
 	"slices"
 	"sync"
@@ -182,18 +183,24 @@ const (
 	numCauses
 )
 
-// setFault sets the fault of one cause, or clears it if fault is "". It reports whether the node's report has changed.
-func (s *selfReport) setFault(c faultCause, fault string) bool {
-	return s.storeFault(c, writeFault{text: fault})
+// clearFault ends the fault of one cause. Like the methods that set a fault, it reports whether the node's report has changed.
+func (s *selfReport) clearFault(c faultCause) bool { return s.storeFault(c, writeFault{}) }
+
+// setDiskFault says that writes to the data directory fail with err.
+func (s *selfReport) setDiskFault(err error) bool {
+	cause := view.ErrorCause{Key: view.CauseDataDirectory, Text: oneline.Of(err.Error())}
+	return s.storeFault(causeDisk, writeFault{text: "it cannot write to its data directory: " + cause.Text, cause: cause})
 }
 
-// setClaimFault is setFault for an error of the provider, which may have a remedy.
-func (s *selfReport) setClaimFault(err error) bool {
+// setClaimFault says that the Claimer fails for ip with err, which may have a remedy.
+func (s *selfReport) setClaimFault(err error, ip netip.Addr) bool {
 	_, advice := remedy.SplitAdvice(err)
-	return s.storeFault(causeClaim, writeFault{text: oneline.Of(err.Error()), remedy: oneline.Of(advice.Text), command: cmp.Or(advice.Commands...)})
+	return s.storeFault(causeClaim, writeFault{
+		text: oneline.Of(err.Error()), cause: findCloudCause(err, ip), remedy: oneline.Of(advice.Text), command: cmp.Or(advice.Commands...),
+	})
 }
 
-// setAwaitsAddress is setFault for a node that cannot write until it has its new public address.
+// setAwaitsAddress says that this node cannot write until it has its new public address.
 func (s *selfReport) setAwaitsAddress() bool {
 	return s.storeFault(causeClaim, writeFault{text: "it waits for its new public address", awaitsAddress: true})
 }
@@ -202,6 +209,7 @@ func (s *selfReport) setAwaitsAddress() bool {
 // first command.
 type writeFault struct {
 	text, remedy, command string
+	cause                 view.ErrorCause
 	awaitsAddress         bool
 }
 
@@ -210,7 +218,7 @@ func (s *selfReport) storeFault(c faultCause, fault writeFault) bool {
 		s.faults[c] = fault
 		first := cmp.Or(s.faults[:]...)
 		r.ClaimFault, r.ClaimRemedy, r.ClaimCommand = first.text, first.remedy, first.command
-		r.AwaitsAddress = first.awaitsAddress
+		r.ClaimCause, r.ClaimCauseKey, r.AwaitsAddress = first.cause.Text, string(first.cause.Key), first.awaitsAddress
 		// A node that only cannot write may have an address if others can write for it.
 		r.CanHold = !s.local && s.faults[causeDisk].text == ""
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // noteFailure records that a call of the Claimer has failed, and schedules the next call.
@@ -40,17 +41,20 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 	if !a.drift.verifyAt.IsZero() && a.drift.verifyAt.Before(a.due) {
 		a.drift.verifyAt = a.due
 	}
-	was := a.lastError
+	was := a.lastCause
 	a.missing = errors.Is(err, assigner.ErrNoAddress)
-	a.lastError = oneline.Of(err.Error())
-	if was == "" || oneline.WithoutNumbers(a.lastError) != oneline.WithoutNumbers(was) {
+	a.lastError, a.lastCause = oneline.Of(err.Error()), findCloudCause(err, o.IP)
+	// Only its text tells what an operator's program has run into, and that text may have a time in it.
+	hasNewOutput := was.Key == view.CauseOtherError && oneline.WithoutNumbers(a.lastCause.Text) != oneline.WithoutNumbers(was.Text)
+	if a.lastCause.Key != was.Key || hasNewOutput {
 		l.log.Warn("cannot move or verify the address", "ip", o.IP, "error", err, "own_fault", isOwnFault(err), "retry_in", delay)
 	}
 }
 
 // clearFailures resets what noteFailure has recorded.
 func (a *address) clearFailures() {
-	a.failures, a.failingSince, a.lastError, a.missing = 0, time.Time{}, "", false
+	a.failures, a.failingSince, a.missing = 0, time.Time{}, false
+	a.lastError, a.lastCause = "", view.ErrorCause{}
 }
 
 // retryDelay returns how long to wait after a failed call of the Claimer: 0.25, 0.5, 1 and 2 s, then 2 s for a minute, then

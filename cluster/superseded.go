@@ -95,6 +95,7 @@ func (l *loop) yieldTo(c fsm.Contact) {
 func (n *Node) warnOfFailedYield(c fsm.Contact, err error) {
 	self := n.cfg.Member.Name
 	f := view.NewFinding(view.Ineligible, fmt.Sprintf("%s runs a recovered cluster, and %s has failed to give up the old one", c.Name, self)).
+		Because("superseded", c.Name).
 		Advise("stop buoy on %s, move its data directory away, and let it join as a new node", self).About(self).WithDetails(err.Error())
 	if n.Members.Warnings.Add("superseded", f, supersededLifetime) {
 		n.log.Error("the cluster was recovered without this node, which cannot leave", "member", c.Name, "error", err)

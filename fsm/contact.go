@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"encoding/json"
 	"net/netip"
 	"time"
 )
@@ -75,6 +76,8 @@ type Finding struct {
 	Repair   string     `json:"repair,omitempty"`
 	Details  string     `json:"details,omitempty"`
 	Address  netip.Addr `json:"address,omitzero"`
+	// Parts is what Fact is composed of. Older releases do not send it.
+	Parts json.RawMessage `json:"parts,omitempty"`
 }
 
 // Bridge is the state of `buoy bridge`, which relays clients while the balancer on its machine is down.

@@ -58,6 +58,7 @@ func (p *Provider) explainRefusal(ctx context.Context, resp *http.Response, text
 		out.Class, e.Reason = assigner.Shared, nil
 	case code == "UnauthorizedOperation", code == "AccessDenied":
 		e.Message = "" // It is an encoded text of a thousand letters.
+		e.Scope = "ec2:" + sent.action
 		own(remedy.Add(fmt.Errorf("the instance's role lacks ec2:%s%.0w", sent.action, assigner.ErrNoRights), askForPolicy, remedy.Doctor))
 	case isAboutSignature(code), code == "" && resp.StatusCode == http.StatusUnauthorized:
 		e.Message = "" // It may quote the signed request, with the session token.

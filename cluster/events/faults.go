@@ -3,7 +3,6 @@ package events
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -88,12 +87,11 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// isSameRecord reports whether f continues old, with the same cause and severity. The output of a check, after a colon, may differ.
-// An outage that has ended does not continue, because clients were served in between.
+// isSameRecord reports whether f continues old, with the same cause and severity. An outage that has ended does not continue,
+// because clients were served in between.
 func isSameRecord(f, old view.Fault) bool {
-	cause, _, _ := strings.Cut(f.Fact, ": ")
 	mayContinue := old.Until == nil || old.Health != view.HealthDegraded
-	return mayContinue && f.Continues(old) && f.Code == old.Code && f.Health == old.Health && strings.HasPrefix(old.Fact, cause)
+	return mayContinue && f.Continues(old) && f.Code == old.Code && f.Health == old.Health && f.CauseKey == old.CauseKey
 }
 
 // isBriefAndHarmless reports whether f has harmed nobody, and has ended within a second. A new leader takes a moment to hear from the members.
@@ -120,7 +118,7 @@ func (c *Changes) recordFaults(s view.Status, leads bool) {
 	if !leads {
 		isHearsay := func(f view.Finding) bool { return f.Member != s.Self || f.Code != view.FailedCheck }
 		r.inquired = slices.DeleteFunc(r.inquired, func(f view.Finding) bool { // This node sees at once when its own outage ends.
-			return f.Member == s.Self && f.Code != view.NoLeader && !slices.ContainsFunc(s.Problems, f.HasSameText)
+			return f.Member == s.Self && f.Code != view.NoLeader && !slices.ContainsFunc(s.Problems, f.IsSame)
 		})
 		known = append(slices.DeleteFunc(slices.Clone(s.Findings), isHearsay), r.inquired...)
 	}

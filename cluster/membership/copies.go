@@ -40,7 +40,7 @@ func (w *Warnings) Add(key string, f view.Finding, lasting time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	fresh := !w.found[key].HasSameText(f) || w.found[key].until.Before(now)
+	fresh := !w.found[key].IsSame(f) || w.found[key].until.Before(now)
 	w.found[key] = warning{f, now.Add(lasting)}
 	return fresh
 }
@@ -90,6 +90,7 @@ func (m *Manager) reportCopy(name, one, other string) error {
 	addresses := []string{one, other}
 	slices.Sort(addresses)
 	f := view.NewFinding(view.CopiedData, fmt.Sprintf("%s runs on two machines, at %s and at %s, with copies of one data directory", name, addresses[0], addresses[1])).
+		Because("two machines", addresses).
 		Advise("stop buoy on one of them, move its data directory away, and let it join as a new node").About(name)
 	if m.Warnings.Add(name+" copied", f, copyWarningLifetime) {
 		m.Log.Warn("two machines use copies of one data directory", "member", name, "addresses", addresses)
@@ -108,6 +109,7 @@ func (m *Manager) WarnIfRestored(c fsm.Contact) {
 		return
 	}
 	f := view.NewFinding(view.CopiedData, c.Name+" has lost entries that it had applied, as if its data directory had been restored from a backup").
+		Because("restored").
 		Advise("stop buoy there, move the data directory away, start buoy, and join with the address of another member: %s",
 			remedy.Command("buoy join --replace ADDR"))
 	m.Warnings.Add(c.ID+" restored", f.About(c.Name), restoreWarningLifetime)

@@ -8,7 +8,6 @@ import (
 	"html/template"
 	"net/http"
 	"regexp"
-	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/view"
@@ -25,16 +24,15 @@ var (
 	pageJS string
 
 	pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-		"style":    func() template.HTML { return template.HTML("<style>" + pageCSS + "</style>") },
-		"script":   func() template.HTML { return template.HTML("<script>" + pageJS + "</script>") },
-		"ago":      view.Ago,
-		"clock":    formatClock,
-		"verdict":  view.HealthLabel,
-		"whole":    keepWordsWhole,
-		"contains": strings.Contains,
-		"millis":   view.FormatMillis,
-		"check":    func(c view.Check) string { return view.Member{Checks: []view.Check{c}}.ChecksText() },
-		"age":      func(now, t time.Time) int { return int(max(now.Sub(t), 0).Seconds()) },
+		"style":   func() template.HTML { return template.HTML("<style>" + pageCSS + "</style>") },
+		"script":  func() template.HTML { return template.HTML("<script>" + pageJS + "</script>") },
+		"ago":     view.Ago,
+		"clock":   formatClock,
+		"verdict": view.HealthLabel,
+		"whole":   keepWordsWhole,
+		"millis":  view.FormatMillis,
+		"check":   func(c view.Check) string { return view.Member{Checks: []view.Check{c}}.ChecksText() },
+		"age":     func(now, t time.Time) int { return int(max(now.Sub(t), 0).Seconds()) },
 	}).Parse(pageHTML))
 
 	// pagePolicy allows only the page's own style and script.

@@ -65,7 +65,7 @@ func (m *mailer) sendMessage(ctx context.Context, alert message) (string, error)
 	if err == nil {
 		return m.redact(fmt.Errorf("%s answered %q", m.displayName(), strings.TrimSpace(letter.ServerResponse()))).Error(), nil
 	}
-	return "", m.redact(fmt.Errorf("%s: %w", m.displayName(), err))
+	return "", m.redact(err)
 }
 
 // explainBlockedPort returns err, the error of a connection to port. After a timeout on a port that clouds block, it adds

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -58,7 +57,7 @@ func (d *destination) sendOnce(ctx context.Context, m message) (answer string, e
 	limited, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	answer, err = d.sendMessage(limited, m)
-	if err != nil && !strings.HasPrefix(err.Error(), d.displayName()) {
+	if err != nil {
 		err = fmt.Errorf("%s: %w", d.displayName(), err)
 	}
 	switch {
@@ -77,8 +76,8 @@ func (a *Alerts) Warnings(node string) (warnings []view.Finding) {
 	defer a.mu.Unlock()
 	for _, d := range a.destinations {
 		if failure := d.failure.Load(); failure != nil {
-			warnings = append(warnings, view.NewFinding(view.CannotAlert, fmt.Sprintf("%s cannot send an alert: %s", node, *failure)).
-				Advise("correct that, and test it there: %s", remedy.Command("buoy alert test")).About(node))
+			warnings = append(warnings, view.NewSharedFinding(view.CannotAlert, node, "{subject} cannot send an alert").WithOutput(*failure).
+				Advise("correct that, and test it there: %s", remedy.Command("buoy alert test")))
 		}
 	}
 	return warnings

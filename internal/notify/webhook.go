@@ -62,9 +62,9 @@ func (w *webhook) sendMessage(ctx context.Context, m message) (string, error) {
 	}
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 200))
-	answer := w.redact(fmt.Errorf("%s answered %s: %q", w.label, resp.Status, text))
+	answer := w.redact(fmt.Errorf("answered %s: %q", resp.Status, text))
 	if resp.StatusCode/100 != 2 {
-		return "", explainProxy(proxy, answer)
+		return "", explainProxy(proxy, fmt.Errorf("it %w", answer))
 	}
-	return answer.Error(), nil
+	return fmt.Sprintf("%s %v", w.label, answer), nil
 }

@@ -68,8 +68,9 @@ type Address struct {
 	Unverifiable bool `json:"-"`
 	// FormerMember is the name that Instance had as a member, if the leader has found the address at a member that was removed.
 	FormerMember string `json:"-"`
-	// Error is why the holder could not be confirmed; "" if it was.
-	Error string `json:"-"`
+	// Error is why the holder could not be confirmed; "" if it was. ErrorCause is its cause.
+	Error      string     `json:"-"`
+	ErrorCause ErrorCause `json:"-"`
 	// MayHaveMoved says that the cloud has accepted a move of the address, and has then failed to say where the address is.
 	MayHaveMoved bool `json:"-"`
 	// ExternalChanges is how often this leader has recently claimed the address back. It is 0 unless something else moves

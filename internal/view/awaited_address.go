@@ -32,6 +32,7 @@ func (s Status) awaitedAddressFindings(m Member) []Finding {
 	if len(writers) > 1 {
 		return nil
 	}
-	fact := m.DescribeAwaitedAddress() + ", and could not take over from a lost holder until then"
-	return []Finding{NewFinding(AwaitsAddress, fact).Advise("that takes a few minutes, and a VPC endpoint for EC2 avoids it").About(m.ID)}
+	f := NewSharedFinding(AwaitsAddress, m.ID,
+		"{subject} [waits|wait] for [its new public address|their new public addresses], and could not take over from a lost holder until then")
+	return []Finding{f.Advise("that takes a few minutes, and a VPC endpoint for EC2 avoids it")}
 }

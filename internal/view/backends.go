@@ -46,7 +46,6 @@ func FirstNames(names []string) []string { return names[:min(len(names), fsm.Max
 
 // clientErrorsFinding returns why the clients of a holder whose HAProxy runs get errors.
 func (s Status) clientErrorsFinding(v placement.Verdict, m Member) Finding {
-	holder := m.ID
 	var ports, down, failing []string
 	for _, b := range v.Failing {
 		switch {
@@ -58,29 +57,28 @@ func (s Status) clientErrorsFinding(v placement.Verdict, m Member) Finding {
 			failing = append(failing, b.Name)
 		}
 	}
-	fact := "requests to " + holder + " get errors instead of the usual responses"
-	advice := remedy.Advise("look in HAProxy's log there for timeouts, overloaded servers, and rules that deny requests")
-	downEverywhere := s.describeServersDownEverywhere(m, down)
-	switch {
-	case downEverywhere != "" && len(ports) == 0 && !v.Stopped:
-		fact, advice = downEverywhere, adviceStartServers
-	case v.NoServer:
-		fact, advice = DescribeCheck(holder, fsm.Check{Cause: fsm.CauseNoBackends, Missing: m.Report.WorstCheck().Missing}).Fact(), adviceStartServers
-	case v.Stopped:
-		fact = "HAProxy finds no backend for any request on " + holder
-		advice = remedy.Advise("correct the use_backend rules and their maps in haproxy.cfg there")
-	case len(ports) > 0:
-		fact = fmt.Sprintf("HAProxy does not listen at %s on %s", fsm.ListBackends(ports), holder)
-		advice = remedy.Advise("correct the bind lines in haproxy.cfg there. If the port is retired, correct ports in buoy.yaml on each balancer: %s",
-			remedy.Setup)
-	case len(down) > 0:
-		fact, advice = fmt.Sprintf("HAProxy on %s has no working server for %s", holder, fsm.ListBackends(down)), adviceStartServers
-	case len(failing) > 0:
-		fact = fmt.Sprintf("all requests for %s fail on %s", fsm.ListBackends(failing), holder)
+	newFinding := func(cause Cause, format string, args ...any) Finding {
+		return NewSharedFinding(NoServer, m.ID, format, args...).Because(cause)
 	}
-	f := NewFinding(NoServer, fact).WithAdvice(advice).About(holder)
-	f.IsAboutAll = fact == downEverywhere
-	return f
+	adviceReadLog := remedy.Advise("look in HAProxy's log there for timeouts, overloaded servers, and rules that deny requests")
+	everywhere, isEverywhere := s.serversDownEverywhereFinding(m, down)
+	switch {
+	case isEverywhere && len(ports) == 0 && !v.Stopped:
+		return everywhere
+	case v.NoServer:
+		return DescribeCheck(m.ID, fsm.Check{Cause: fsm.CauseNoBackends, Missing: m.Report.WorstCheck().Missing}).withCode(NoServer)
+	case v.Stopped:
+		return newFinding("no backend", "HAProxy finds no backend for any request on {subject}").
+			Advise("correct the use_backend rules and their maps in haproxy.cfg there")
+	case len(ports) > 0:
+		return newFinding("ports closed", "HAProxy does not listen at %s on {subject}", fsm.ListBackends(ports)).
+			Advise("correct the bind lines in haproxy.cfg there. If the port is retired, correct ports in buoy.yaml on each balancer: %s", remedy.Setup)
+	case len(down) > 0:
+		return newFinding("servers down", "HAProxy on {subject} has no working server for %s", fsm.ListBackends(down)).WithAdvice(adviceStartServers)
+	case len(failing) > 0:
+		return newFinding("requests fail", "all requests for %s fail on {subject}", fsm.ListBackends(failing)).WithAdvice(adviceReadLog)
+	}
+	return newFinding("errors", "requests to {subject} get errors instead of the usual responses").WithAdvice(adviceReadLog)
 }
 
 // explainAlternative returns f with the reason why ip does not move to the standby that could serve the failing requests.
@@ -91,13 +89,13 @@ func (s Status) explainAlternative(f Finding, ip Address, holder Member) Finding
 		!slices.ContainsFunc(holder.Report.Checks, func(c fsm.Check) bool { return c.AllServersDown && c.Warn })
 	switch code := v.Reason.Code; {
 	case code == fsm.ReasonLacks, code == fsm.ReasonMayNotBeReached:
-		return f.addSentence("%s. The address therefore stays", v.Reason)
+		return f.AddSentence("%s. The address therefore stays", v.Reason)
 	case code == fsm.ReasonExcused, code == fsm.ReasonMayNotHelp && v.Outranks:
-		return s.offerTransfer(f.addSentence("%s", s.capitalize(v.Reason.String())), ip, v.Alternative)
+		return s.offerTransfer(f.AddSentence("%s", s.capitalize(v.Reason.String())), ip, v.Alternative)
 	case aboutToMove, v.Outranks:
-		return f.addSentence("The address is about to move to %s", v.Alternative)
+		return f.AddSentence("The address is about to move to %s", v.Alternative)
 	}
-	f = s.offerTransfer(f.addSentence("%s could serve these requests, but %s still has the higher priority", v.Alternative, holder.ID), ip, v.Alternative)
+	f = s.offerTransfer(f.AddSentence("%s could serve these requests, but %s still has the higher priority", v.Alternative, holder.ID), ip, v.Alternative)
 	return f.WithAdvice(f.Advice().Append(". To fail over automatically next time, %s", adviseOnPriority(holder, v.Reason.Rank)))
 }
 
@@ -119,27 +117,27 @@ func adviseOnPriority(holder Member, rank int) string {
 
 // backendFindings returns the warnings about the backends of the holders, and about what the standbys lack.
 func (s Status) backendFindings() (found []Finding) {
-	add := func(member, fact, todo string) {
-		f := NewFinding(Backends, fact).Advise("%s", todo).About(member)
+	add := func(member string, cause Cause, format string, names []string, todo string) {
+		f := NewSharedFinding(Backends, member, format, fsm.ListBackends(names)).Because(cause).Advise("%s", todo)
 		if m, _ := s.Member(member); !s.Holds(m) {
 			f.Topic = TopicServers // The fault that has moved an address lasts.
 		}
-		if !slices.ContainsFunc(found, f.HasSameText) { // Several addresses may have the same holder.
+		if !slices.ContainsFunc(found, f.IsSame) { // Several addresses may have the same holder.
 			found = append(found, f)
 		}
 	}
 	for _, ip := range s.Addresses {
 		v := ip.Verdict
 		if len(v.OnBackup) > 0 {
-			add(ip.Holder, fmt.Sprintf("only backup servers answer for %s on %s", fsm.ListBackends(v.OnBackup), ip.Holder), "start the regular servers")
+			add(ip.Holder, "backup", "only backup servers answer for %s on {subject}", v.OnBackup, "start the regular servers")
 		}
 		if len(v.Errors) > 0 && !v.NoServer {
-			add(ip.Holder, fmt.Sprintf("some requests for %s fail on %s", fsm.ListBackends(v.Errors), ip.Holder),
+			add(ip.Holder, "some errors", "some requests for %s fail on {subject}", v.Errors,
 				"check whether the servers are down, overloaded or timing out")
 		}
 		_, portsChanged := s.findFinding(ip.Holder, PortsChanged)
 		if len(v.NeverOpen) > 0 && !portsChanged {
-			add(ip.Holder, fmt.Sprintf("nothing listens at %s on %s", fsm.ListBackends(v.NeverOpen), ip.Holder),
+			add(ip.Holder, "never open", "nothing listens at %s on {subject}", v.NeverOpen,
 				"add a bind line to haproxy.cfg, or correct ports in buoy.yaml")
 		}
 		for _, m := range s.Members {
@@ -148,7 +146,7 @@ func (s Status) backendFindings() (found []Finding) {
 				lacking = slices.DeleteFunc(slices.Clone(lacking), func(name string) bool { return name == fsm.HTTPSPort })
 			}
 			if len(lacking) > 0 {
-				add(m.ID, fmt.Sprintf("%s cannot serve %s, which clients use", m.ID, fsm.ListBackends(lacking)),
+				add(m.ID, "lacks", "{subject} cannot serve %s, which clients use", lacking,
 					fmt.Sprintf("compare haproxy.cfg and the state of the servers there with those on %s", ip.Holder))
 			}
 		}

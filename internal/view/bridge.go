@@ -1,7 +1,6 @@
 package view
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -47,21 +46,23 @@ func (s Status) bridgeFindings() (found []Finding) {
 // relayFaultFinding returns the warning that the bridge on sender cannot use a port of another balancer.
 func relayFaultFinding(sender Member, f fsm.RelayFault) Finding {
 	from, _ := netip.ParseAddrPort(sender.Address) // The cluster has checked the address.
-	fact := fmt.Sprintf("the bridge on %s cannot relay clients to %s", sender.ID, f.Member)
-	setup := remedy.Advise("update haproxy.cfg on %s: %s", f.Member, remedy.Setup)
-	var found Finding
+	newFinding := func(code Code, why string, args ...any) Finding {
+		args = slices.Concat([]any{sender.ID}, args)
+		return NewSharedFinding(code, f.Member, "the bridge on %s cannot relay clients to {subject}: "+why, args...).
+			Because(Cause(f.Kind)).WithDetails(f.Error)
+	}
+	const runSetup = "update haproxy.cfg on {subject}: %s"
 	switch f.Kind {
 	case fsm.RelayNoHeader:
-		found = NewFinding(BridgeLines, fact+": HAProxy there does not expect the PROXY protocol").WithAdvice(setup).WithRepair(RepairBridgeLines)
+		return newFinding(BridgeLines, "HAProxy there does not expect the PROXY protocol").adviseOnSubject(runSetup, remedy.Setup).WithRepair(RepairBridgeLines)
 	case fsm.RelayRefused:
-		found = NewFinding(BridgeLines, fmt.Sprintf("%s: HAProxy there does not listen at %s", fact, f.At)).WithAdvice(setup).WithRepair(RepairBridgeLines)
+		return newFinding(BridgeLines, "HAProxy there does not listen at %s", f.At).adviseOnSubject(runSetup, remedy.Setup).WithRepair(RepairBridgeLines)
 	case fsm.RelayNotServed:
-		found = NewFinding(BridgeBlocked, fmt.Sprintf("%s: HAProxy there answers no request at %s", fact, f.At)).
-			Advise("see whether a rule in haproxy.cfg on %s rejects the other balancers", f.Member)
+		return newFinding(BridgeBlocked, "HAProxy there answers no request at %s", f.At).
+			adviseOnSubject("see whether a rule in haproxy.cfg on {subject} rejects the other balancers")
 	default:
-		found = NewFinding(BridgeBlocked, fmt.Sprintf("%s: %s does not answer", fact, f.At)).
-			Advise("in the firewall on %s, allow TCP port %d from the other balancers. With ufw, for each of them: %s", f.Member, f.At.Port(),
+		return newFinding(BridgeBlocked, "%s does not answer", f.At).
+			adviseOnSubject("in the firewall on {subject}, allow TCP port %d from the other balancers. With ufw, for each of them: %s", f.At.Port(),
 				remedy.Commandf("sudo ufw allow proto tcp from %s to any port %d", from.Addr(), f.At.Port()))
 	}
-	return found.About(f.Member).WithDetails(f.Error)
 }

@@ -42,23 +42,25 @@ var explanations = map[string]explanation{
 // DescribeCheck returns the Finding about a check of member that fails or warns. Unless the cause has an explanation, the fact
 // quotes the check's output, which an operator's own program may have written.
 func DescribeCheck(member string, c fsm.Check) Finding {
-	f := NewFinding(FailedCheck, c.Describe(member)).About(member)
+	var f Finding
 	e, isExplained := explanations[c.Cause]
+	switch {
+	case isExplained:
+		f = NewSharedFinding(FailedCheck, member, c.Describe(Subject)).Because(Cause(c.Cause)).WithRepair(e.repair).WithDetails(c.Output)
+	case c.OK:
+		f = NewSharedFinding(FailedCheck, member, "the check %s passes with a warning on {subject}", c.Name).Because("warns").WithOutput(c.Output)
+	default:
+		f = NewSharedFinding(FailedCheck, member, "the check %s fails on {subject}", c.Name).Because("fails").WithOutput(c.Output)
+	}
 	f.Topic = cmp.Or(e.topic, Topic("check "+c.Name))
 	f.IsUncertain = c.Cause == fsm.CauseNoBackends || c.Cause == fsm.CauseOnlyErrors
 	if c.Cause == fsm.CauseNoBackends && len(c.Missing) > 0 {
-		f.Text += " for " + fsm.ListBackends(c.Missing)
+		f = f.continueStatement(" for "+fsm.ListBackends(c.Missing)).Because(f.Cause, c.Missing)
 	}
-	if isExplained {
-		return f.WithAdvice(e.advice).WithRepair(e.repair).WithDetails(c.Output)
-	}
-	if c.OK {
-		f.Text = fmt.Sprintf("the check %s passes with a warning on %s", c.Name, member)
-	}
-	if c.Output != "" {
-		f.Text += ": " + c.Output
-	}
-	if c.Cause == fsm.CauseSaturated {
+	switch {
+	case isExplained:
+		return f.WithAdvice(e.advice)
+	case c.Cause == fsm.CauseSaturated:
 		return f.Advise("raise that limit in haproxy.cfg, unless the traffic is an attack")
 	}
 	return f.WithAdvice(adviceRunDoctor)
@@ -112,7 +114,7 @@ func (s Status) findCauseOfFault(m Member) Finding {
 	case m.hang != nil:
 		return DescribeCheck(m.ID, *m.hang)
 	case !failed.Fault && explanations[failed.Cause].topic == "": // The bridge notices a fault before the check does.
-		cause := NewFinding(FailedCheck, "the balancer is not responding on "+m.ID).WithAdvice(adviceRunDoctor).About(m.ID)
+		cause := NewSharedFinding(FailedCheck, m.ID, "the balancer is not responding on {subject}").Because("not responding").WithAdvice(adviceRunDoctor)
 		cause.Topic = TopicBalancer
 		return cause
 	case s.isCheckExplainedByConfig(m, failed):

@@ -13,7 +13,8 @@ func (s Status) clientsFinding(ip Address, holder Member) (Finding, bool) {
 	certificate, warnsOfCertificate := s.findFinding(holder.ID, Certificate)
 	switch v := ip.Verdict; {
 	case ip.awaitsFirstAnswer():
-		f = NewFinding(ClientsCutOff, "the address was unreachable before the failover, and has not answered a probe since").About(holder.ID)
+		f = NewFinding(ClientsCutOff, "the address was unreachable before the failover, and has not answered a probe since").
+			Because("not answered yet").About(holder.ID)
 		f.IsUncertain, f.Topic = true, "" // Nothing speaks against the new holder.
 		return f.At(ip.IP), true
 	case ip.CutOff != "":
@@ -29,13 +30,13 @@ func (s Status) clientsFinding(ip Address, holder Member) (Finding, bool) {
 		// If HAProxy runs, then one of the operator's own checks has failed, and buoy does not know what that means for clients.
 		f.IsUncertain = holder.State != StateUnreachable && holder.Report.Service != nil && !v.Dead && holder.Report.WorstCheck().Cause == ""
 	case holder.Report.Certificate() == fsm.CertificateExpired && warnsOfCertificate: // The warning names a certificate.
-		f = certificate.addSentence("No valid certificate is left there, so clients fail unless a CDN accepts the expired one")
+		f = certificate.AddSentence("No valid certificate is left there, so clients fail unless a CDN accepts the expired one")
 		f.Health, f.IsUncertain, f.Topic = HealthDegraded, true, TopicServers
 	default:
 		return f, false
 	}
 	if ip.MayHaveMoved {
-		f = f.addSentence("The cloud has accepted a move, but does not confirm it")
+		f = f.AddSentence("The cloud has accepted a move, but does not confirm it")
 		f.IsUncertain = true
 	}
 	return s.addOutlook(f.At(ip.IP), ip, holder), true
@@ -54,21 +55,21 @@ func (s Status) addOutlook(f Finding, ip Address, holder Member) Finding {
 	case ip.Moving != nil, ip.MayHaveMoved, s.Paused != nil, s.Raft.Leader == "": // The verdict, or another finding, says what happens.
 		return f
 	case ip.Wait != nil && ip.Wait.Until != nil:
-		return s.offerTransfer(f.addSentence("%s", s.describeWait(ip)), ip, ip.Wait.Member)
+		return s.offerTransfer(f.AddSentence("%s", s.describeWait(ip)), ip, ip.Wait.Member)
 	case s.Next == nil:
-		return f.addSentence("No other member can take the address")
+		return f.AddSentence("No other member can take the address")
 	case ip.CutOff != "" && !isOtherReached:
-		return f.addSentence("The other balancers are unreachable too")
+		return f.AddSentence("The other balancers are unreachable too")
 	case ip.CutOff != "" && !ip.Reach.MoveMayHelp:
-		return s.offerTransfer(f.addSentence("The fault seems to be upstream, so the address stays").WithAdvice(adviceOnBlockedAddress), ip, "")
+		return s.offerTransfer(f.AddSentence("The fault seems to be upstream, so the address stays").WithAdvice(adviceOnBlockedAddress), ip, "")
 	case f.concernsClientErrors() && ip.Verdict.Alternative != "":
 		return s.explainAlternative(f, ip, holder)
 	case f.IsAboutAll:
-		return f.addSentence("A move would not help")
+		return f.AddSentence("A move would not help")
 	case f.concernsClientErrors():
-		return f.addSentence("So far, no other balancer is known to do better")
+		return f.AddSentence("So far, no other balancer is known to do better")
 	case ip.Wait != nil:
-		return s.offerTransfer(f.addSentence("%s", s.describeWait(ip)), ip, "")
+		return s.offerTransfer(f.AddSentence("%s", s.describeWait(ip)), ip, "")
 	}
 	return f
 }

@@ -2,10 +2,8 @@ package view
 
 import (
 	"cmp"
-	"fmt"
-	"regexp"
+	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -14,23 +12,38 @@ import (
 // This file has the findings about errors of the cloud. One cause, such as a revoked token, gives each member and each address an
 // error of its own. The findings describe only the cause, so that people see it once. Their Details keep the whole error.
 
-var (
-	// errorContext matches the parts of a provider's error that say what buoy was doing, that differ from one request to the next,
-	// or that are about further addresses.
-	errorContext = regexp.MustCompile(`^(self-test for|claim|verify) \S+: (look up the holder: )?| self-test for .*` +
-		`| \(request [^)]*\)|\S+:\d+->|(Get|Post) "http[^"]*": |dial tcp \S+:443: `)
-	// explainedAnswer matches the text of a cloudhttp.APIError that has a reason in buoy's words, and perhaps a remedy.
-	explainedAnswer = regexp.MustCompile(`(the API answers \d+)(?: [\w.]+)?(?: "(?:[^"\\]|\\.)*")?: ([^;]+).*`)
+// ErrorCause is why a member cannot write or a request fails, as the member that has the error describes it.
+type ErrorCause struct {
+	Key  Cause // empty if the member runs an older release
+	Text string
+}
+
+// The keys of an ErrorCause that have a meaning here. All others are only compared.
+const (
+	CauseDataDirectory Cause = "data directory" // the member cannot write to its data directory
+	CauseOtherError    Cause = "other error"    // only the Text tells such errors apart
 )
 
-// describeCloudError returns the cause in the text of a provider's error. It quotes the cloud's answer only if buoy cannot explain
-// it. It works on text because that is what the other members send.
-func describeCloudError(text string) string {
-	text = errorContext.ReplaceAllString(text, "")
-	if m := explainedAnswer.FindStringSubmatch(text); m != nil {
-		return fmt.Sprintf("%s (%s)", m[2], m[1])
+// CauseNoAddress returns the key for the error that the cloud does not know ip.
+func CauseNoAddress(ip netip.Addr) Cause { return Cause("no address " + ip.String()) }
+
+// findClaimCause returns why m cannot write. An older release sends only its whole error.
+func (m Member) findClaimCause() ErrorCause {
+	return ErrorCause{Cause(m.Report.ClaimCauseKey), cmp.Or(m.Report.ClaimCause, m.Report.ClaimFact())}
+}
+
+// withError returns f with the cause of an error.
+func (f Finding) withError(cause ErrorCause) Finding {
+	f = f.Because(cause.Key)
+	switch cause.Key {
+	case "":
+		f.ListStatement = nil // The text may be worded for one member.
+		return f.WithOutput(cause.Text)
+	case CauseOtherError:
+		return f.WithOutput(cause.Text)
+	default:
+		return f.continueStatement(": " + cause.Text)
 	}
-	return strings.ReplaceAll(text, "context deadline exceeded", "no answer in time")
 }
 
 // cannotWriteFindings returns the warning that m cannot write to the cloud, and says so if no other member can either.
@@ -46,61 +59,43 @@ func (s Status) cannotWriteFindings(m Member) []Finding {
 	}
 	// Only a leader knows about the others. On an own network, no member can act for another.
 	canNone := s.Raft.Leader != "" && !s.OnOwnNetwork() && !slices.ContainsFunc(s.Members, canWrite)
-	who, where := m.ID, m.ID
-	cause := describeCloudError(m.Report.ClaimFact())
+	format := "{subject} cannot write to the cloud"
+	if s.OnOwnNetwork() {
+		format = "{subject} cannot take the address"
+	}
+	f := NewSharedFinding(CannotWrite, m.ID, format).withError(m.findClaimCause())
 	differs := func(other Member) bool {
-		return other.Eligible && (other.Report.ClaimRemedy != m.Report.ClaimRemedy || describeCloudError(other.Report.ClaimFact()) != cause)
+		hasSameCause := NewFinding(CannotWrite, "").withError(other.findClaimCause()).hasSameCause(f.Parts)
+		return other.Eligible && (other.Report.ClaimRemedy != m.Report.ClaimRemedy || !hasSameCause)
 	}
 	isAboutAll := canNone && m.ID == s.Raft.Leader && !slices.ContainsFunc(s.Members, differs)
+	remedyFormat := "on {subject}, %s"
 	if isAboutAll && len(s.Members) > 1 {
-		who, where = "buoy", "each balancer"
+		f = NewFinding(CannotWrite, "buoy cannot write to the cloud").About(m.ID).withError(m.findClaimCause())
+		remedyFormat = "on each balancer, %s"
 	}
-	fact := who + " cannot write to the cloud"
-	if s.OnOwnNetwork() {
-		fact = who + " cannot take the address"
-	}
-	f := NewFinding(CannotWrite, fact+": "+cause).About(m.ID).WithDetails(m.Report.ClaimFact())
-	f.IsAboutAll = isAboutAll
+	f.IsAboutAll, f.Details = isAboutAll, m.Report.ClaimFact()
 	switch {
 	case canNone:
-		f = f.addSentence("No balancer can write, so the address cannot move")
+		f = f.AddSentence("No balancer can write, so the address cannot move")
 	case s.Pair && m.Voter && !s.OnOwnNetwork():
-		f = f.addSentence("%s could not take over if %s were lost", m.ID, s.PartnerOf(m.ID).ID)
+		f = f.AddSentence("%s could not take over if %s were lost", m.ID, s.PartnerOf(m.ID).ID)
 	}
-	advice := adviceRunDoctor
-	if m.Report.ClaimRemedy != "" {
-		advice = remedy.Advise("on %s, %s", where, m.Report.ClaimRemedy)
+	if m.Report.ClaimRemedy == "" {
+		f.IsUnexplained = true
+		return []Finding{f.WithAdvice(adviceRunDoctor)}
 	}
+	advice := remedy.Advice{Text: m.Report.ClaimRemedy}
 	if m.Report.ClaimCommand != "" {
 		advice.Commands = []string{m.Report.ClaimCommand}
 	}
-	return []Finding{f.WithAdvice(advice)}
+	return []Finding{f.adviseOnSubject(remedyFormat, advice)}
 }
 
 // unconfirmedFinding returns the warning that the leader's requests about addr fail.
 func (s Status) unconfirmedFinding(addr Address) Finding {
-	fact := fmt.Sprintf("buoy cannot confirm where %s points: %s", addr.IP, describeCloudError(addr.Error))
-	return NewFinding(Unconfirmed, fact).WithDetails(addr.Error).
+	f := NewSharedFinding(Unconfirmed, addr.IP.String(), "buoy cannot confirm where {subject} [points|point]")
+	f.Member = "" // The subject is the address.
+	return f.withError(addr.ErrorCause).WithDetails(addr.Error).
 		Advise("if that lasts, find the cause on %s: %s", cmp.Or(s.Raft.Leader, s.Self), remedy.Doctor)
-}
-
-// missingAtCloud is part of the finding about an address that was deleted.
-const missingAtCloud = "does not exist at the cloud"
-
-// repeatsCloudError reports whether f is about an error of the cloud whose cause the finding other already names. The leader
-// calls it for each pair of findings at each step, so it uses no regular expression.
-func (f Finding) repeatsCloudError(other Finding) bool {
-	if f.Code != Unconfirmed && f.Code != CannotWrite {
-		return false
-	}
-	if other.Code == Unheld && strings.Contains(other.Text, missingAtCloud) {
-		// Each provider says that an unknown address may belong to another account.
-		isSameAddress := f.Address == other.Address || strings.Contains(f.Details, other.Address.String()+":")
-		return isSameAddress && strings.Contains(f.Text, "belongs to another")
-	}
-	if f.Code != Unconfirmed || other.Code != CannotWrite {
-		return false
-	}
-	_, cause, _ := strings.Cut(f.Fact(), " points: ")
-	return strings.Contains(other.Text, ": "+cause)
 }

@@ -27,9 +27,9 @@ func (s Status) contestedFinding(a Address) (Finding, bool) {
 		return Finding{}, false
 	}
 	f := NewFinding(Contested, fmt.Sprintf("something else keeps moving %s away, such as a person, a script or a second cluster", a.IP)).
-		addSentence("buoy has claimed it back %s, and now waits longer each time", FormatCount(a.ExternalChanges, "time"))
+		AddSentence("buoy has claimed it back %s, and now waits longer each time", FormatCount(a.ExternalChanges, "time"))
 	if !a.ClaimAfter.IsZero() {
-		f = f.addSentence("This time it waits until %s", a.ClaimAfter.Local().Format(time.TimeOnly))
+		f = f.AddSentence("This time it waits until %s", a.ClaimAfter.Local().Format(time.TimeOnly))
 	}
 	return f.Advise("find it and stop it"), true
 }

@@ -17,7 +17,7 @@ func (s Status) isDemo() bool {
 // adaptToDemo returns f, in the demo without a remedy that runs systemctl. The demo's processes are not services, so that
 // command would act on the host's own HAProxy or buoy.
 func (s Status) adaptToDemo(f Finding) Finding {
-	runsSystemctl := func(command string) bool { return strings.Contains(command, "systemctl") }
+	runsSystemctl := func(command string) bool { return slices.Contains(strings.Fields(command), "systemctl") }
 	if s.isDemo() && slices.ContainsFunc(f.Commands, runsSystemctl) {
 		return f.WithRepair("").Advise("the demo restarts killed processes by itself")
 	}

@@ -3,4 +3,7 @@
 //
 // The package knows neither raft nor the network. Package cluster fills in the Status, and the part of buoy that notices
 // a fault creates the Finding.
+//
+// A Finding has a code, a subject, a key for its cause, and the parts of its text. Hiding, merging and the history compare the code,
+// the subject and the key, so a sentence can be reworded freely. NewSharedFinding words a Finding for a list of members too.
 package view

@@ -1,12 +1,8 @@
 package view
 
 import (
-	"cmp"
-	"fmt"
 	"net/netip"
-	"strings"
 
-	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
@@ -26,7 +22,7 @@ const (
 // status, the page, alerts and metrics show it. `buoy doctor` adds findings of its own, and `buoy setup` offers the Repair.
 type Finding struct {
 	Health Health `json:"health"` // HealthWarning or HealthDegraded
-	// Text is the fact and, after a semicolon, the Remedy. The first sentence of the fact is the cause.
+	// Text is composed of the Parts and, after a semicolon, the Remedy.
 	Text string `json:"text"`
 	Code Code   `json:"code,omitempty"`
 	// Member is the name of the member, and Address the floating IP, that the Finding is about.
@@ -46,6 +42,7 @@ type Finding struct {
 	// Details are the raw errors behind the fact. The printed status leaves them out. `buoy doctor` shows them, and so does
 	// a collapsed section of the page.
 	Details string `json:"details,omitempty"`
+	Parts   `json:"parts,omitzero"`
 	// Topic is what has failed on Member. It is empty unless the Finding belongs into the history.
 	Topic Topic `json:"-"`
 }
@@ -75,9 +72,11 @@ const (
 	commandInvite    remedy.Command = "sudo buoy invite"
 )
 
-// NewFinding returns a Finding without a remedy. Its Health is the one that the code's Meaning has.
-func NewFinding(code Code, fact string) Finding {
-	return Finding{Health: code.Meaning().Health, Code: code, Text: fact, Topic: code.Meaning().Topic}
+// NewFinding returns a Finding without a remedy. Its Health is the one that the code's Meaning has. If a subject can have several
+// findings with this code, the caller must tell them apart with Because.
+func NewFinding(code Code, statement string) Finding {
+	meaning := code.Meaning()
+	return Finding{Health: meaning.Health, Code: code, Text: statement, Parts: Parts{Statement: statement}, Topic: meaning.Topic}
 }
 
 // Advise returns f with a remedy, which is formatted as by remedy.Advise. A command should end its sentence, after a colon, because
@@ -88,27 +87,16 @@ func (f Finding) Advise(format string, args ...any) Finding {
 
 // WithAdvice returns f with a as its remedy.
 func (f Finding) WithAdvice(a remedy.Advice) Finding {
-	f.Text = f.Fact()
-	f.Remedy, f.Command, f.Commands = a.Text, "", a.Commands
-	if a.Text != "" {
-		f.Text += "; " + a.Text
-	}
+	f.Remedy, f.ListRemedy, f.Command, f.Commands = a.Text, nil, "", a.Commands
 	if len(a.Commands) > 0 {
 		f.Command = a.Commands[0]
 	}
-	return f
+	return f.composeText()
 }
 
 // Advice returns the remedy of f with its commands.
 func (f Finding) Advice() remedy.Advice {
 	return remedy.Advice{Text: f.Remedy, Commands: f.Commands}
-}
-
-// addSentence returns f with one more sentence in its fact.
-func (f Finding) addSentence(format string, args ...any) Finding {
-	advice := f.Advice()
-	f.Text, f.Remedy = f.Fact()+". "+fmt.Sprintf(format, args...), ""
-	return f.WithAdvice(advice)
 }
 
 // withCode returns f with another code, and with the Health of that code. The code says what the clients get.
@@ -147,28 +135,10 @@ func (f Finding) WithDetails(details string) Finding {
 	return f
 }
 
-// HasSameText reports whether f and other say the same.
-func (f Finding) HasSameText(other Finding) bool { return f.Text == other.Text }
-
-// Fact returns the text without the remedy.
-func (f Finding) Fact() string { return strings.TrimSuffix(f.Text, "; "+f.Remedy) }
-
-// AddFindings adds the findings about a member's own machine to c, the member's answer to a probe.
-func AddFindings(c *fsm.Contact, found []Finding) {
-	for _, f := range found {
-		c.Findings = append(c.Findings, fsm.Finding{
-			Code: string(f.Code), Member: f.Member, Fact: f.Fact(), Remedy: f.Remedy, Commands: f.Commands,
-			Repair: string(f.Repair), Details: f.Details, Address: f.Address,
-		})
+// ExtraDetails returns the Details, unless the text has them as its Output.
+func (f Finding) ExtraDetails() string {
+	if f.Details == f.Output {
+		return ""
 	}
-}
-
-// FindingsIn returns the findings that a member has sent in c, its answer to a probe. It is the reverse of AddFindings.
-func FindingsIn(c fsm.Contact) (found []Finding) {
-	for _, f := range c.Findings {
-		finding := NewFinding(cmp.Or(Code(f.Code), Other), f.Fact).About(f.Member).At(f.Address)
-		finding = finding.WithAdvice(remedy.Advice{Text: f.Remedy, Commands: f.Commands})
-		found = append(found, finding.WithRepair(Repair(f.Repair)).WithDetails(f.Details))
-	}
-	return found
+	return f.Details
 }

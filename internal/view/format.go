@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -146,14 +145,11 @@ func (s Status) VotersText() string {
 	return text
 }
 
-// usualReason matches the priority at the start of a Successor's Reason, and any words after it that only repeat the table of members.
-var usualReason = regexp.MustCompile(`^(priority \d+)(, the [^.]*(?:\.\S[^.]*)*)?`)
-
 // NextText returns which member would take over. It says why only if the priorities do not explain that.
 func (s Status) NextText() string {
 	switch {
 	case s.Next != nil:
-		return s.Next.ID + " " + usualReason.ReplaceAllString(s.Next.Reason, "($1)")
+		return s.Next.ID + " " + cmp.Or(s.Next.Brief, "("+s.Next.Reason+")") // An older release sends no Brief.
 	case s.Raft.Leader == "":
 		return "unknown without a leader"
 	}
@@ -175,13 +171,17 @@ func (s Status) Headline() string {
 		if len(s.Addresses) == 1 || (!ip.isSettled() && !s.Electing()) {
 			return s.DescribePlace(ip)
 		}
-		holders, places = append(holders, ip.HolderText()), append(places, ip.IP.String()+" on "+ip.HolderText())
+		verb := " on "
+		if len(places) == 0 {
+			verb = " is on "
+		}
+		holders, places = append(holders, ip.HolderText()), append(places, ip.IP.String()+verb+ip.HolderText())
 	}
 	holders = slices.Compact(slices.Sorted(slices.Values(holders)))
 	if len(holders) == 1 || len(places) > maxHeadlineAddresses {
 		return fmt.Sprintf("%d addresses are on %s", len(s.Addresses), joinNames(holders, "and"))
 	}
-	return strings.Replace(strings.Join(places, ", "), " on ", " is on ", 1)
+	return strings.Join(places, ", ")
 }
 
 // maxHeadlineAddresses is how many addresses the Headline names if they are on different members.
@@ -204,7 +204,7 @@ func (s Status) DescribePlace(ip Address) string {
 // String returns the floating IP, its state and its holder in a few words.
 func (ip Address) String() string {
 	if ip.Holder != "" && ip.State == AddressLost {
-		return ip.IP.String() + " " + missingAtCloud + ", as far as buoy can see"
+		return ip.IP.String() + " does not exist at the cloud, as far as buoy can see"
 	}
 	state := string(ip.State)
 	if ip.State == AddressClaiming {

@@ -26,7 +26,7 @@ func MergeFaults(now time.Time, records ...[]Fault) []Fault {
 		incident := &incidents[i]
 		isBridged := incident.Code == Bridged || f.Code == Bridged
 		if length := f.End(now).Sub(f.At); length > longest[i] {
-			incident.Code, incident.Fact, longest[i] = f.Code, f.Fact, length
+			incident.Code, incident.CauseKey, incident.Fact, longest[i] = f.Code, f.CauseKey, f.Fact, length
 		}
 		if isBridged {
 			incident.Code = Bridged
@@ -81,7 +81,7 @@ func (f Fault) isSideEffectOf(cause Fault, now time.Time) bool {
 func (s Status) ListLeaderlessFaults() (faults []Finding) {
 	missing := s.listMissingVoters()
 	if s.seemsIsolated() || slices.ContainsFunc(missing, func(m Member) bool { return m.Refuses }) {
-		return []Finding{NewFinding(NoLeader, s.Self+" has lost contact with its cluster").About(s.Self)}
+		return []Finding{NewFinding(NoLeader, s.Self+" has lost contact with its cluster").Because("isolated").About(s.Self)}
 	}
 	for _, m := range missing {
 		f := NewFinding(NoLeader, m.ID+" does not answer, and "+s.Self+" has no leader").About(m.ID)

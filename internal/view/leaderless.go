@@ -55,17 +55,24 @@ func (s Status) MayOthersHaveLeader() bool {
 // SilenceOfMachine is the Silence of a member whose machine cannot be reached at all.
 const SilenceOfMachine = "the machine is down, or the network or a firewall drops the packets"
 
+// causeSilentMachine is the Cause of the finding about such a member.
+const causeSilentMachine Cause = "silent machine"
+
 // silenceFindings returns why each missing voter does not answer, unless only its daemon has stopped.
 func (s Status) silenceFindings() (found []Finding) {
 	for _, m := range s.listMissingVoters() {
-		if m.Silence != "" {
-			fact := fmt.Sprintf("%s cannot connect to %s at %s: %s", s.Self, m.ID, m.Address, m.Silence)
-			found = append(found, NewFinding(Unanswered, fact).Advise("if buoy is running, find the cause there: %s", remedy.Doctor).About(m.ID))
+		if m.Silence == "" {
+			continue
 		}
+		f := NewFinding(Unanswered, fmt.Sprintf("%s cannot connect to %s at %s", s.Self, m.ID, m.Address)).WithOutput(m.Silence).About(m.ID)
+		if m.Silence == SilenceOfMachine {
+			f = f.Because(causeSilentMachine)
+		}
+		found = append(found, f.Advise("if buoy is running, find the cause there: %s", remedy.Doctor))
 	}
 	if len(found) > 0 && s.OpenPort.Text != "" && s.FirewallIsNew {
 		fact := fmt.Sprintf("the firewall on %s may keep the other members from its port %s", s.Self, s.ownPort())
-		found = slices.Insert(found, 0, NewFinding(Unanswered, fact).WithAdvice(s.OpenPort).About(s.Self))
+		found = slices.Insert(found, 0, NewFinding(Unanswered, fact).Because("own firewall").WithAdvice(s.OpenPort).About(s.Self))
 	}
 	return found
 }
@@ -75,7 +82,7 @@ func (s Status) noLeaderFinding() Finding {
 	if i := slices.IndexFunc(s.LostHolders, func(h LostHolder) bool { return h.HasTakenOver && h.Accepts }); i >= 0 {
 		h := s.LostHolders[i]
 		holder, _ := s.Member(h.Member)
-		return NewFinding(NoLeader, fmt.Sprintf("%s has lost contact with its cluster. %s has taken over %s", s.Self, h.Member, h.IP)).
+		return NewFinding(NoLeader, s.Self+" has lost contact with its cluster").AddSentence("%s has taken over %s", h.Member, h.IP).
 			WithAdvice(adviceRepairNetwork).About(h.Member).WithDetails(holder.Silence)
 	}
 	if standby := s.PartnerOf(s.Self); s.hasOnlyLostStandby() {
@@ -143,11 +150,11 @@ var adviceSeeLog = remedy.Advise("read the log: %s", commandLog)
 func (s Status) addLeaderlessOutlook(f Finding) Finding {
 	switch {
 	case s.OnOwnNetwork() && s.MayOthersHaveLeader():
-		return f.addSentence("%s does not have the address, and cannot tell whether one of the others has it", s.Self).withHealth(HealthDegraded)
+		return f.AddSentence("%s does not have the address, and cannot tell whether one of the others has it", s.Self).withHealth(HealthDegraded)
 	case s.OnOwnNetwork(): // A leader that loses its majority removes the address from its machine.
-		return f.addSentence("Without a leader, no machine has the address").withHealth(HealthDegraded)
+		return f.AddSentence("Without a leader, no machine has the address").withHealth(HealthDegraded)
 	case s.isOwnHoldUnconfirmed():
-		return f.addSentence("The cloud does not confirm that %s still has the address", s.Self).withHealth(HealthDegraded)
+		return f.AddSentence("The cloud does not confirm that %s still has the address", s.Self).withHealth(HealthDegraded)
 	case !slices.ContainsFunc(s.Members, s.Holds):
 		f.Health = HealthDegraded
 	}
@@ -156,35 +163,32 @@ func (s Status) addLeaderlessOutlook(f Finding) Finding {
 			f = f.withHealth(HealthDegraded).At(ip.IP)
 		}
 		if s.wasMovedByHand(ip) {
-			f = f.addSentence("%s has been moved to %s", ip.IP, ip.Holder)
+			f = f.AddSentence("%s has been moved to %s", ip.IP, ip.Holder)
 		}
 	}
 	if s.seemsIsolated() {
-		return f.addSentence("The holder still accepts connections from outside")
+		return f.AddSentence("The holder still accepts connections from outside")
 	}
-	return f.addSentence("Without a leader, buoy cannot move the address")
+	return f.AddSentence("Without a leader, buoy cannot move the address")
 }
 
 // isolatedNodeFinding returns the problem that the other members have a leader, and this node does not.
 func (s Status) isolatedNodeFinding() Finding {
 	o := s.Others
-	fact := fmt.Sprintf("%s is isolated from its cluster, which %s leads. %s", s.Self, o.Raft.Leader, o.Headline())
+	f := NewFinding(NoLeader, fmt.Sprintf("%s is isolated from its cluster, which %s leads", s.Self, o.Raft.Leader)).About(s.Self).
+		AddSentence("%s", o.Headline()).WithAdvice(adviceSeeLog)
 	leader, _ := s.Member(o.Raft.Leader)
 	selfThere, _ := o.Member(s.Self)
-	advice := adviceSeeLog
 	isLeadersView := o.Raft.State == "Leader" // Only the leader knows who answers.
 	switch {
 	case isLeadersView && selfThere.State == StateUnreachable, leader.Silence != "" && s.FirewallIsNew && s.OpenPort.Text != "":
-		fact += fmt.Sprintf(". The others cannot reach this machine on port %s (%s)", s.ownPort(), selfThere.Address)
-		advice = s.adviseOnOwnPort()
+		f = f.AddSentence("The others cannot reach this machine on port %s (%s)", s.ownPort(), selfThere.Address).WithAdvice(s.adviseOnOwnPort())
 	case isLeadersView && selfThere.Address != "" && selfThere.Address != s.Node.Address:
-		fact += fmt.Sprintf(". %s also runs at %s, with a copy of this data directory", s.Self, selfThere.Address)
-		advice = remedy.Advise("stop buoy on one of the two, move its data directory away, and let it join as a new node")
+		f = f.AddSentence("%s also runs at %s, with a copy of this data directory", s.Self, selfThere.Address).
+			Advise("stop buoy on one of the two, move its data directory away, and let it join as a new node")
 	case leader.Silence != "":
-		fact += fmt.Sprintf(". %s cannot connect to %s: %s", s.Self, leader.ID, leader.Silence)
-		advice = remedy.Advise("let this machine connect to %s", leader.Address)
+		f = f.AddSentence("%s cannot connect to %s: %s", s.Self, leader.ID, leader.Silence).Advise("let this machine connect to %s", leader.Address)
 	}
-	f := NewFinding(NoLeader, fact).WithAdvice(advice).About(s.Self)
 	if o.Health == HealthDegraded {
 		f.Health = HealthDegraded
 	}

@@ -14,8 +14,7 @@ func MissingPortsFinding(member string, ports []uint16, other string) Finding {
 	for _, port := range ports[:min(len(ports), fsm.MaxNames)] {
 		names = append(names, fmt.Sprint("port ", port))
 	}
-	fact := fmt.Sprintf("HAProxy on %s does not serve clients at %s, although %s does", member, fsm.ListNames(names, len(ports)), other)
-	return NewFinding(PortMissing, fact).About(member).
+	return NewSharedFinding(PortMissing, member, "HAProxy on {subject} does not serve clients at %s, although %s does", fsm.ListNames(names, len(ports)), other).
 		Advise("give haproxy.cfg the same bind lines on all balancers, and reload HAProxy where you have changed it: %s",
 			remedy.Command("sudo systemctl reload haproxy"))
 }

@@ -6,6 +6,8 @@ import "fmt"
 type Successor struct {
 	ID     string `json:"id"`
 	Reason string `json:"reason"`
+	// Brief is the Reason without what the table of members shows.
+	Brief string `json:"brief,omitempty"`
 }
 
 // findSuccessor returns the member that would take over first, or nil if there is none. The Reason says why that member is
@@ -15,26 +17,31 @@ func (s Status) findSuccessor() *Successor {
 		return nil
 	}
 	first, _ := s.Member(s.Successors[0])
-	why := fmt.Sprintf("priority %d, %s", first.EffectivePriority, s.describeWhyFirst(first))
+	obstacle := ""
 	switch {
 	case s.Paused != nil:
-		why += ". It does not take over during the pause"
+		obstacle = ". It does not take over during the pause"
 	case s.Pair && !first.Voter, s.Raft.Tolerates == 0 && !s.Pair:
-		why += fmt.Sprintf(". It can take over only while buoy runs on %s", s.Raft.Leader)
+		obstacle = ". It can take over only while buoy runs on " + s.Raft.Leader
 	}
-	return &Successor{ID: first.ID, Reason: why}
+	why, isUsual := s.describeWhyFirst(first)
+	brief := fmt.Sprintf("(priority %d)", first.EffectivePriority)
+	if !isUsual {
+		brief += ", " + why
+	}
+	return &Successor{ID: first.ID, Reason: fmt.Sprintf("priority %d, %s%s", first.EffectivePriority, why, obstacle), Brief: brief + obstacle}
 }
 
-// describeWhyFirst returns why first comes before the other successors.
-func (s Status) describeWhyFirst(first Member) string {
+// describeWhyFirst returns why first comes before the other successors, and whether the priorities explain that.
+func (s Status) describeWhyFirst(first Member) (why string, isUsual bool) {
 	rival, hasRival := s.Member(s.Rival)
 	switch {
 	case !hasRival:
-		return "the only other eligible member"
+		return "the only other eligible member", true
 	case first.EffectivePriority > rival.EffectivePriority:
-		return "the highest of the other eligible members"
+		return "the highest of the other eligible members", true
 	case s.WhyFirst.Code != "":
-		return fmt.Sprintf("ahead of %s because %s", rival.ID, s.WhyFirst)
+		return fmt.Sprintf("ahead of %s because %s", rival.ID, s.WhyFirst), false
 	}
-	return "the same as " + rival.ID
+	return "the same as " + rival.ID, true
 }

@@ -10,7 +10,7 @@ import (
 
 // Notice is a finding as people read it: the fact, and then the steps of the remedy. It may stand for several members.
 type Notice struct {
-	Finding // about the first of those members
+	Finding // about the first of those members, but with the Statement about them all
 	Lines   []Line
 }
 
@@ -37,76 +37,76 @@ func (n Notice) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// anyMember stands for the name of a finding's member while findings are compared. No text from outside has control characters.
-const anyMember = "\x00"
-
-// pluralVerbs corrects a sentence whose subject becomes several members. Its first two rules keep the verb of another subject.
-var pluralVerbs = strings.NewReplacer(" on "+anyMember, " on "+anyMember, " of "+anyMember, " of "+anyMember,
-	anyMember+" is ", anyMember+" are ", anyMember+" has ", anyMember+" have ", anyMember+" does ", anyMember+" do ",
-	anyMember+" runs, but has ", anyMember+" run, but have ", anyMember+" runs ", anyMember+" run ",
-	anyMember+" points", anyMember+" point", " avoids it ", " avoids them ")
-
 // Notices returns the ShownProblems for people. Findings that differ only in their subject are one Notice.
 func (s Status) Notices() (notices []Notice) {
-	shown := s.ShownProblems()
-	for len(shown) > 0 {
-		first := shown[0]
-		var members []string
-		hasOneRemedy := true
-		shown = slices.DeleteFunc(shown, func(f Finding) bool {
-			isAlike := f.Health == first.Health && f.withoutMember(f.Fact()) == first.withoutMember(first.Fact()) &&
-				(f.Remedy == first.Remedy || f.withoutMember(f.Remedy) == first.withoutMember(first.Remedy))
-			if isAlike && !slices.Contains(members, f.subject()) {
-				members, hasOneRemedy = append(members, f.subject()), hasOneRemedy && f.Remedy == first.Remedy
-			}
-			return isAlike
-		})
-		notices = append(notices, s.newNotice(first, members, hasOneRemedy))
+	var groups [][]Finding
+	for _, f := range s.ShownProblems() {
+		if i := slices.IndexFunc(groups, func(group []Finding) bool { return s.canMerge(group[0], f) }); i >= 0 {
+			groups[i] = append(groups[i], f)
+		} else {
+			groups = append(groups, []Finding{f})
+		}
+	}
+	for _, group := range groups {
+		notices = append(notices, s.newNotice(group))
 	}
 	return notices
 }
 
-// newNotice returns the Notice that all these members have the finding f. Unless one remedy serves them all, a command that names
-// the member is repeated for each.
-func (s Status) newNotice(f Finding, members []string, hasOneRemedy bool) Notice {
-	n := Notice{Finding: f}
-	for i, line := range append([]Line{s.newSentence(f.Fact())}, s.splitIntoLines(f.Advice())...) {
-		switch text := f.withoutMember(line.Text); {
-		case len(members) == 1, text == line.Text, i > 0 && hasOneRemedy:
-			n.Lines = append(n.Lines, line)
-		case line.IsCommand:
-			for _, member := range members {
-				n.Lines = append(n.Lines, Line{strings.ReplaceAll(text, anyMember, member), true})
+// canMerge reports whether one Notice can stand for a and b without leaving anything out. Their commands may differ.
+func (s Status) canMerge(a, b Finding) bool {
+	switch {
+	case a.Health != b.Health || a.Code != b.Code:
+		return false
+	case len(a.ListStatement) == 0 || len(b.ListStatement) == 0:
+		return a.Text == b.Text // The same fault may affect several addresses.
+	}
+	isSameStep := func(x, y Line) bool { return x == y || (x.IsCommand && y.IsCommand) }
+	return a.hasSameCause(b.Parts) && slices.Equal(a.Outlook, b.Outlook) &&
+		slices.EqualFunc(s.listSteps(a, a.subject()), s.listSteps(b, a.subject()), isSameStep)
+}
+
+// newNotice returns the Notice for findings that can merge. It has each of their different commands.
+func (s Status) newNotice(group []Finding) Notice {
+	var subjects []string
+	for _, f := range group {
+		if !slices.Contains(subjects, f.subject()) {
+			subjects = append(subjects, f.subject())
+		}
+	}
+	n, list := Notice{Finding: group[0]}, joinNames(subjects, "and")
+	if len(subjects) > 1 && len(n.ListStatement) > 0 {
+		n.Statement = strings.Join(n.ListStatement, list)
+	}
+	n.Lines = []Line{s.newSentence(n.Fact())}
+	steps := s.listSteps(n.Finding, list)
+	for i, step := range steps {
+		n.Lines = append(n.Lines, step)
+		for _, f := range group[1:] {
+			if other := s.listSteps(f, list); len(other) == len(steps) && !slices.Contains(n.Lines, other[i]) {
+				n.Lines = append(n.Lines, other[i])
 			}
-		default:
-			n.Lines = append(n.Lines, Line{Text: strings.ReplaceAll(pluralVerbs.Replace(text), anyMember, joinNames(members, "and"))})
 		}
 	}
 	return n
 }
 
-// word matches a word, a name or a path, without a full stop at its end.
-var word = regexp.MustCompile(`[\w/-]+(\.[\w/-]+)*`)
-
-// subject returns the member that f is about. If the cloud does not confirm an address, the address stands in for the member.
-func (f Finding) subject() string {
-	if f.Code == Unconfirmed {
-		return f.Address.String()
+// listSteps returns the lines of the remedy of f. Where the remedy names the subject, they have the given list of subjects.
+func (s Status) listSteps(f Finding, subjects string) []Line {
+	advice := f.Advice()
+	if len(f.ListRemedy) > 0 {
+		advice.Text = strings.Join(f.ListRemedy, subjects)
 	}
-	return f.Member
+	return s.splitIntoLines(advice)
 }
 
-// withoutMember returns text with anyMember in place of the subject of f.
-func (f Finding) withoutMember(text string) string {
-	if f.Code == Unconfirmed {
-		return strings.Replace(text, f.subject(), anyMember, 1)
+// SplitOffCause returns the first sentence of n, which names the cause, and the rest of n.
+func (s Status) SplitOffCause(n Notice) (cause string, rest Notice) {
+	rest = Notice{Finding: n.Finding, Lines: n.Lines[1:]}
+	if len(n.Outlook) > 0 {
+		rest.Lines = slices.Insert(slices.Clone(rest.Lines), 0, s.newSentence(strings.Join(n.Outlook, ". ")))
 	}
-	return word.ReplaceAllStringFunc(text, func(w string) string {
-		if w == f.Member {
-			return anyMember
-		}
-		return w
-	})
+	return s.newSentence(n.describeCause()).Text, rest
 }
 
 // splitIntoLines returns advice with each command on a line of its own.
@@ -132,6 +132,9 @@ func (s Status) newSentence(text string) Line {
 	}
 	return Line{Text: s.capitalize(text)}
 }
+
+// word matches a word, a name or a path, without a full stop at its end.
+var word = regexp.MustCompile(`[\w/-]+(\.[\w/-]+)*`)
 
 // capitalize returns text with a capital letter, unless it begins with the name of a member, a program or a file.
 func (s Status) capitalize(text string) string {

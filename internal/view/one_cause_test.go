@@ -14,59 +14,65 @@ import (
 // printNotices returns what people read about s.
 func printNotices(s view.Status) string { return fmt.Sprint(s.Notices()) }
 
-func TestOneErrorOfTheCloudIsOneNotice(t *testing.T) {
-	const revoked = `the API answers 401 "Unable to authenticate you" (request 4d9d-#): the token is wrong, expired or revoked`
+// failWrites makes m report that it cannot write. Like a real error, the whole text differs from member to member.
+func failWrites(m *view.Member, cause view.ErrorCause) {
+	m.Report.ClaimFault, m.Report.ClaimRemedy = "request of "+m.ID+"; get a token", "get a token"
+	m.Report.ClaimCause, m.Report.ClaimCauseKey = cause.Text, string(cause.Key)
+}
+
+func TestErrorsOfTheCloudMergeByTheirKeys(t *testing.T) {
+	revoked, reworded := view.ErrorCause{Key: "401", Text: "revoked"}, view.ErrorCause{Key: "401", Text: "expired"}
+	timeout, missing := view.ErrorCause{Key: "timeout", Text: "late"}, view.ErrorCause{Key: view.CauseNoAddress(healthy().Addresses[0].IP), Text: "gone"}
+	down, noCarrier := view.ErrorCause{Key: view.CauseOtherError, Text: "down"}, view.ErrorCause{Key: view.CauseOtherError, Text: "no carrier"}
 	for name, tc := range map[string]struct {
-		// In the texts, # stands for a number that differs from one request to the next.
-		memberError, addressError string
-		members                   []int
-		want                      string
+		members   [3]view.ErrorCause
+		addresses [2]view.ErrorCause
+		notices   int
+		want      string
 	}{
-		"all members": {"self-test for 203.0.113.10: " + revoked, revoked + "; get one", []int{0, 1, 2}, "buoy cannot write to the cloud: the token is wrong"},
-		"two members": {"claim 203.0.113.10: " + revoked, revoked + "; get one", []int{0, 2}, "lb1 and lb3 cannot write to the cloud: the token is wrong"},
-		"each address fails the self-test": {
-			"self-test for 203.0.113.10: " + revoked + " self-test for 203.0.113.11: the API answers 401 (requ…", "",
-			[]int{1, 2},
-			"lb2 and lb3 cannot write to the cloud: the token is wrong, expired or revoked (the API answers 401).",
-		},
-		"an answer with a code": {
-			`the API answers 403 UnauthorizedOperation (request #): the instance's role lacks ec2:AssociateAddress`, "",
-			[]int{1, 2},
-			"lb2 and lb3 cannot write to the cloud: the instance's role lacks ec2:AssociateAddress (the API answers 403).",
-		},
-		"an answer that buoy cannot explain": {`the API answers 400 "no: never" (request #)`, "", []int{1, 2}, `cloud: the API answers 400 "no: never".`},
-		"each member has its own socket":     {"read udp 10.0.0.#:500#->10.0.0.53:53: i/o timeout", "", []int{1, 2}, "lb2 and lb3 cannot write"},
-		"only reads fail":                    {"", "the API answers 500 (request #)", nil, "where 203.0.113.10 and 203.0.113.11 point: the API answers 500."},
+		"all members":          {[3]view.ErrorCause{revoked, revoked, reworded}, [2]view.ErrorCause{reworded, revoked}, 1, "buoy cannot write to the cloud: revoked."},
+		"two members":          {[3]view.ErrorCause{revoked, {}, reworded}, [2]view.ErrorCause{revoked}, 1, "lb1 and lb3 cannot write to the cloud: revoked.\nOn lb1 and lb3, get a token."},
+		"only reads fail":      {[3]view.ErrorCause{}, [2]view.ErrorCause{timeout, timeout}, 1, "where 203.0.113.10 and 203.0.113.11 point: late."},
+		"different keys":       {[3]view.ErrorCause{{}, revoked, down}, [2]view.ErrorCause{timeout}, 3, "where 203.0.113.10 points: late."},
+		"equal other errors":   {[3]view.ErrorCause{{}, down, down}, [2]view.ErrorCause{down}, 1, "lb2 and lb3 cannot write to the cloud: down."},
+		"unequal other errors": {[3]view.ErrorCause{{}, down, noCarrier}, [2]view.ErrorCause{}, 2, "lb3 cannot write to the cloud: no carrier."},
+		"a deleted address":    {[3]view.ErrorCause{{}, missing, missing}, [2]view.ErrorCause{missing}, 1, "203.0.113.10 does not exist"},
 	} {
 		s := healthy()
 		s.Addresses = append(s.Addresses, s.Addresses[0])
 		s.Addresses[1].IP = netip.MustParseAddr("203.0.113.11")
-		wantEntries := len(tc.members)
-		for _, i := range tc.members {
-			s.Members[i].Report.ClaimFault = strings.ReplaceAll(tc.memberError, "#", fmt.Sprint(i))
+		wantEntries := 0
+		for i, cause := range tc.members {
+			if cause.Key != "" {
+				failWrites(&s.Members[i], cause)
+				wantEntries++
+			}
 		}
-		for i := range s.Addresses {
-			if s.Addresses[i].Error = strings.ReplaceAll(tc.addressError, "#", fmt.Sprint(7+i)); tc.addressError != "" {
+		for i, cause := range tc.addresses {
+			if cause.Key != "" {
+				s.Addresses[i].Error, s.Addresses[i].ErrorCause = fmt.Sprint("request ", i), cause
+				wantEntries++
+			}
+			if cause == missing {
+				s.Addresses[i].State = view.AddressLost
 				wantEntries++
 			}
 		}
 		s.Complete()
-		if got := printNotices(s); len(s.Notices()) != 1 || !strings.Contains(got, tc.want) || strings.Contains(got, "request") {
-			t.Errorf("%s: people read %s\nwant one notice with %q", name, got, tc.want)
+		s = sendAsJSON(t, s)
+		if got := printNotices(s); len(s.Notices()) != tc.notices || !strings.Contains(got, tc.want) || strings.Contains(got, "request") {
+			t.Errorf("%s: people read %s\nwant %d notices with %q", name, got, tc.notices, tc.want)
 		}
-		if len(s.Problems) != wantEntries || s.Problems[0].Details == "" {
+		if len(s.Problems) != wantEntries || s.Problems[wantEntries-1].Details == "" {
 			t.Errorf("%s: the JSON has %+v, want %d entries with their details", name, s.Problems, wantEntries)
 		}
 	}
 }
 
-func TestDifferentErrorsOfTheCloudStayApart(t *testing.T) {
+func TestErrorOfAnOlderMemberIsShownAsItIs(t *testing.T) {
 	s := healthy()
-	s.Members[0].Report.ClaimFault = "the API answers 401: the token is wrong, expired or revoked"
-	s.Members[1].Report.ClaimFault = "the API answers 403: the token lacks a right"
-	s.Members[2].Report.ClaimFault = s.Members[1].Report.ClaimFault
-	s.Addresses[0].Error = "the API answers 500"
-	if s.Complete(); len(s.Notices()) != 3 {
+	failWrites(&s.Members[1], view.ErrorCause{})
+	if s.Complete(); printNotices(s) != "[lb2 cannot write to the cloud: request of lb2.\nOn lb2, get a token.]" {
 		t.Errorf("people read %s", printNotices(s))
 	}
 }
@@ -117,47 +123,5 @@ func TestHeadlineOfSpreadAddresses(t *testing.T) {
 		if s.Addresses = append(s.Addresses, next); want != "" && s.Headline() != want {
 			t.Errorf("%q, want %q", s.Headline(), want)
 		}
-	}
-}
-
-// TestRequestsWithoutAnAnswerAreOneNotice uses the texts of net/http, which name the URL and the server of each request.
-func TestRequestsWithoutAnAnswerAreOneNotice(t *testing.T) {
-	const noConnection = "self-test for 203.0.113.10: no connection to the API (check route, DNS, proxy and clock): "
-	for name, tc := range map[string]struct{ memberError, addressError, want string }{
-		"the API hangs": {
-			addressError: `claim 203.0.113.1#: look up the holder: Get "https://api.example/v2/reserved_ips/203.0.113.1#": context deadline exceeded`,
-			want:         "where 203.0.113.10 and 203.0.113.11 point: no answer in time.",
-		},
-		"the API closes the connection": {addressError: `Post "https://api.example/v1/floating_ips/#/actions/assign": EOF`, want: "point: EOF."},
-		"each member tries another server": {
-			memberError: noConnection + "dial tcp 198.51.100.#:443: connect: connection refused",
-			want:        "lb2 and lb3 cannot write to the cloud: no connection to the API (check route, DNS, proxy and clock): connect: connection refused.",
-		},
-		"the self-test of each address times out": {
-			memberError: noConnection + "context deadline exceeded " + noConnection + "context deadline exceeded",
-			want:        "proxy and clock): no answer in time.",
-		},
-	} {
-		s := healthy()
-		s.Addresses = append(s.Addresses, s.Addresses[0])
-		s.Addresses[1].IP = netip.MustParseAddr("203.0.113.11")
-		for i := range 2 {
-			s.Members[i+1].Report.ClaimFault = strings.ReplaceAll(tc.memberError, "#", fmt.Sprint(i))
-			s.Addresses[i].Error = strings.ReplaceAll(tc.addressError, "#", fmt.Sprint(i))
-		}
-		if s.Complete(); len(s.Notices()) != 1 || !strings.Contains(printNotices(s), tc.want) {
-			t.Errorf("%s: people read %s\nwant one notice with %q", name, printNotices(s), tc.want)
-		}
-	}
-}
-
-// TestReleasedElasticIPIsOneNotice: EC2's refusal names the allocation, and not the address.
-func TestReleasedElasticIPIsOneNotice(t *testing.T) {
-	s := healthy()
-	s.Addresses[0].State = view.AddressLost
-	s.Addresses[0].Error = `the API answers 400 InvalidAllocationID.NotFound "The allocation ID 'eipalloc-1' does not exist" (request 7): ` +
-		"the Elastic IP is gone: it was released, or belongs to another region or account"
-	if s.Complete(); len(s.Notices()) != 1 || len(s.Problems) != 2 {
-		t.Errorf("people read %s, and the JSON has %d entries", printNotices(s), len(s.Problems))
 	}
 }

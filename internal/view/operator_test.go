@@ -74,7 +74,7 @@ func TestRefusedTokenIsShownOnce(t *testing.T) {
 	for i := range s.Members {
 		s.Members[i].Report.ClaimFault, s.Members[i].Report.ClaimRemedy = "401; write a token", "write a token"
 	}
-	s.Addresses[0].Error = "401"
+	s.Addresses[0].Error, s.Addresses[0].ErrorCause = "401", view.ErrorCause{Key: view.CauseOtherError, Text: "401"}
 	s.Complete()
 	shown := s.ShownProblems()
 	if len(s.Problems) < 3 || len(shown) != 1 || shown[0].Remedy != "on each balancer, write a token" {

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -32,16 +31,15 @@ func (s Status) isAboutOwnSilence(f Finding) bool {
 // ClosedPortFinding returns the warning that the member called from cannot open a new connection to target, which is up.
 func ClosedPortFinding(from string, target Member) Finding {
 	port := portOf(target.Address)
-	fact := fmt.Sprintf("%s cannot open a new connection to %s on port %s, which a failover needs", from, target.ID, port)
-	return NewFinding(PortClosed, fact).About(target.ID).
+	return NewSharedFinding(PortClosed, target.ID, "%s cannot open a new connection to {subject} on port %s, which a failover needs", from, port).
 		Advise("allow this port between all members, in the firewalls of both machines and of the network. With ufw, there: %s",
 			remedy.Commandf("sudo ufw allow %s/tcp", port))
 }
 
 // FailedHandshakeFinding is ClosedPortFinding for a target that accepts the connection, but whose TLS handshake fails with err.
 func FailedHandshakeFinding(from string, target Member, err error) Finding {
-	fact := fmt.Sprintf("%s cannot complete a TLS handshake with %s on port %s, which a failover needs", from, target.ID, portOf(target.Address))
-	return NewFinding(HandshakeFails, fact).About(target.ID).WithDetails(err.Error()).
+	const format = "%s cannot complete a TLS handshake with {subject} on port %s, which a failover needs"
+	return NewSharedFinding(HandshakeFails, target.ID, format, from, portOf(target.Address)).WithDetails(err.Error()).
 		Advise("compare the secrets, certificates and clocks of both. Run on %s: %s", from, remedy.Doctor)
 }
 

@@ -97,8 +97,8 @@ func (s Status) blindPairFindings() []Finding {
 	if o := standby.Report.Outside; o != nil && o.PublicReplaced && rehearsal.FindBlindness() != fsm.RehearsalNoAnswer {
 		todo = AdviceOnChangingAddresses
 	}
-	fact := fmt.Sprintf("the standby %s %s. If the members lose contact, %s", standby.ID, cause, risk)
-	return []Finding{NewFinding(PairBlind, fact).Advise("%s", todo).About(standby.ID)}
+	f := NewFinding(PairBlind, fmt.Sprintf("the standby %s %s", standby.ID, cause)).AddSentence("If the members lose contact, %s", risk)
+	return []Finding{f.Advise("%s", todo).About(standby.ID)}
 }
 
 // areElectionsHarmless reports whether the members are a pair whose holder serves. Each restart of the standby passes the vote
@@ -116,16 +116,16 @@ func (s Status) explainLostPartner(f Finding, m Member) Finding {
 	partner := s.PartnerOf(m.ID)
 	switch {
 	case m.MayServe() && m.Comparison.HolderServes:
-		return f.addSentence("It still serves its clients").WithAdvice(adviceRepairNetwork)
+		return f.AddSentence("It still serves its clients").WithAdvice(adviceRepairNetwork)
 	case m.MayServe():
-		f = f.addSentence("buoy cannot tell whether it still serves its clients").Advise("try the site from outside")
+		f = f.AddSentence("buoy cannot tell whether it still serves its clients").Advise("try the site from outside")
 		f.IsUncertain = true
 		if partner.Eligible {
 			return f.WithAdvice(f.Advice().Append(". If it is down, move the address: %s", remedy.Commandf("sudo buoy transfer %s", partner.ID)))
 		}
 		return f
 	case !s.Holds(m):
-		f = f.addSentence("No member could take over from %s", partner.ID)
+		f = f.AddSentence("No member could take over from %s", partner.ID)
 	}
 	if m.Off && !m.Voter {
 		return f

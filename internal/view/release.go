@@ -1,7 +1,5 @@
 package view
 
-import "fmt"
-
 // oldestGeneration is the lowest fsm.Generation that may share a cluster with this release.
 const oldestGeneration = 1
 
@@ -20,9 +18,9 @@ func (s Status) releaseFindings() (found []Finding) {
 		if m.ID == s.Self || !m.runsOutdatedRelease() {
 			continue
 		}
-		fact := fmt.Sprintf("%s runs buoy %s, which is too old to share a cluster with %s, so a failover may fail", m.ID, m.Version, s.Self)
-		found = append(found, NewFinding(Outdated, fact).About(m.ID).
-			Advise("upgrade %s now. The safe way is to upgrade all members one release at a time", m.ID))
+		const format = "{subject} [runs|run] buoy %s, which is too old to share a cluster with %s, so a failover may fail"
+		found = append(found, NewSharedFinding(Outdated, m.ID, format, m.Version, s.Self).
+			adviseOnSubject("upgrade {subject} now. The safe way is to upgrade all members one release at a time"))
 	}
 	return found
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// describeServersDownEverywhere returns the fact that all balancers that answer have the same fault as holder: no working server at
-// all, or none for the backends in down. It returns "" if that is not so. down has only backends that clients have asked for.
-func (s Status) describeServersDownEverywhere(holder Member, down []string) string {
-	hasNoServer, where, answering := holder.hasNoServer(), "every balancer", 0
+// serversDownEverywhereFinding returns the finding that all balancers that answer have the same fault as holder: no working server at
+// all, or none for the backends in down. It returns false if that is not so. down has only backends that clients have asked for.
+func (s Status) serversDownEverywhereFinding(holder Member, down []string) (Finding, bool) {
+	hasNoServer, hasSilentBalancer, answering := holder.hasNoServer(), false, 0
 	for _, m := range s.Members {
 		mayWork := func(name string) bool {
 			b, _ := cmp.Or(m.Report.Service, &fsm.Service{}).FindBackend(name)
@@ -20,9 +20,9 @@ func (s Status) describeServersDownEverywhere(holder Member, down []string) stri
 		case m.Role != fsm.RoleBalancer:
 			continue
 		case m.State == StateUnreachable:
-			where = "every balancer that answers"
+			hasSilentBalancer = true
 		case m.hasNoServer() != hasNoServer, !hasNoServer && slices.ContainsFunc(down, mayWork):
-			return ""
+			return Finding{}, false
 		default:
 			answering++
 		}
@@ -30,13 +30,17 @@ func (s Status) describeServersDownEverywhere(holder Member, down []string) stri
 	if len(down) == 0 && hasNoServer {
 		down = holder.Report.WorstCheck().Missing
 	}
-	switch {
-	case answering > 1 && len(down) > 0:
-		return "all servers of " + fsm.ListBackends(down) + " are down on " + where
-	case answering > 1 && hasNoServer:
-		return "all servers are down on " + where
+	where := "every balancer"
+	if hasSilentBalancer {
+		where += " that answers"
 	}
-	return ""
+	fact := "all servers are down on " + where
+	if len(down) > 0 {
+		fact = "all servers of " + fsm.ListBackends(down) + " are down on " + where
+	}
+	f := NewFinding(NoServer, fact).Because("down everywhere", down, hasSilentBalancer).WithAdvice(adviceStartServers).About(holder.ID)
+	f.IsAboutAll = true
+	return f, answering > 1 && (hasNoServer || len(down) > 0)
 }
 
 // hasNoServer reports whether the balancer of m has had no working server at all for some seconds.

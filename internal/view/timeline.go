@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/oneline"
@@ -83,6 +82,8 @@ type Fault struct {
 	SeenBy string `json:"seen_by,omitempty"`
 	Topic  Topic  `json:"topic,omitempty"`
 	Fact   string `json:"fact"`
+	// CauseKey is equal in records with the same cause. The records of older releases have none.
+	CauseKey string `json:"cause_key,omitempty"`
 	// PartOf is set in an entry that only repeats an outage for scripts. It is the At of the incident that has this outage.
 	PartOf *time.Time `json:"part_of,omitempty"`
 
@@ -97,11 +98,17 @@ type Span struct {
 
 // NewFault returns the Fault that begins when the member seenBy has the finding f.
 func NewFault(f Finding, seenBy string, now time.Time) Fault {
-	cause, _, _ := strings.Cut(f.Fact(), ". ")
+	key := fmt.Sprint(f.Cause, f.Args) // The output of a check may change while its fault lasts.
+	if f.Code == CannotWrite {         // So may the error of the cloud.
+		key = fmt.Sprint("all balancers ", f.IsAboutAll)
+	}
 	if f.IsUncertain {
 		f.Health = HealthWarning // It is not known to be an outage.
 	}
-	return Fault{At: now.UTC(), Code: f.Code, Health: f.Health, Member: f.Member, SeenBy: seenBy, Topic: f.Topic, Fact: oneline.Within(cause, maxRecordedText)}
+	return Fault{
+		At: now.UTC(), Code: f.Code, Health: f.Health, Member: f.Member, SeenBy: seenBy, Topic: f.Topic,
+		Fact: oneline.Within(f.describeCause(), maxRecordedText), CauseKey: key,
+	}
 }
 
 // AddRecovery returns the stored faults of the member self after `buoy recover` has removed the lost members. A fault that was lasting
@@ -169,6 +176,9 @@ func (f Fault) Continues(earlier Fault) bool {
 		gap += 2 * FaultSaveInterval
 	}
 	isAdjacent := earlier.Until == nil || (!f.At.Before(earlier.At) && f.At.Sub(*earlier.Until) <= gap)
-	isAlike := f.Fact == earlier.Fact || (f.Topic == earlier.Topic && f.Topic != "")
+	isAlike := f.Topic == earlier.Topic
+	if f.Topic == "" || earlier.Topic == "" {
+		isAlike = f.Fact == earlier.Fact
+	}
 	return f.Member == earlier.Member && isAlike && isAdjacent
 }

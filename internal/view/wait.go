@@ -106,8 +106,8 @@ func (s Status) offerTransfer(f Finding, ip Address, target string) Finding {
 // dampedFinding returns the warning that m is damped. Once m has recovered, it names the transfer that ends the damping: to the
 // member for which an address is waiting, and otherwise to the holder.
 func (s Status) dampedFinding(m Member) Finding {
-	f := NewFinding(Damped, m.ID+" has failed repeatedly in the last ten minutes, so buoy avoids it until "+s.describeEndOfDamping()).
-		Advise("this needs no action")
+	const format = "{subject} [has|have] failed repeatedly in the last ten minutes, so buoy avoids [it|them] until %s"
+	f := NewSharedFinding(Damped, m.ID, format, s.describeEndOfDamping()).Advise("this needs no action")
 	if i := slices.IndexFunc(s.Addresses, Address.isWaitingForDamped); i >= 0 {
 		ip := s.Addresses[i]
 		return s.offerTransfer(f.Advise("the address returns to %s at %s", ip.Wait.Member, ip.Wait.Until.Local().Format(time.TimeOnly)), ip, ip.Wait.Member)
@@ -141,8 +141,8 @@ func (s Status) stallFindings() (found []Finding) {
 		if ip.Verdict.Stalls == 0 || ip.Verdict.Dead {
 			continue
 		}
-		f := NewFinding(Stalls, "the balancer on "+ip.Holder+" has hung for longer than its health check allows").About(ip.Holder).
-			addSentence("The address moves only if a hang lasts %v", ip.Verdict.Stalls)
+		f := NewSharedFinding(Stalls, ip.Holder, "the balancer on {subject} has hung for longer than its health check allows").
+			AddSentence("The address moves only if a hang lasts %v", ip.Verdict.Stalls)
 		if holder, _ := s.Member(ip.Holder); holder.hang != nil {
 			f = s.findCauseOfFault(holder).withCode(Stalls).WithRepair("")
 			f.IsUncertain = !s.isBridged(holder) // Clients wait, and may still get their answers.

@@ -111,7 +111,7 @@ func (d *doctor) explainHAProxyFailure(c config.Check, r healthcheck.Result) Fin
 		haproxy, err := haproxycfg.Find()
 		if err == nil && !haproxy.Several {
 			if found, remedy := explainUndefinedSocket(c.HAProxy.Socket, haproxy.Path, haproxy.Sockets()); found != "" {
-				f.Found, f.Details = found, ""
+				f.Found, f.Brief, f.Details = found, "", ""
 				f.Remedy = remedy
 				f.Repair = ""
 				f.explainable = true
@@ -129,7 +129,7 @@ func (d *doctor) explainHAProxyFailure(c config.Check, r healthcheck.Result) Fin
 			f.Remedy = "set monitor: to a monitor-uri of the frontend that serves, as in /usr/share/doc/buoy/examples/haproxy.cfg"
 		}
 	case fsm.CauseTable: // The output says what to do.
-		f.Found, f.Details = r.Output, ""
+		f.Found, f.Brief, f.Details = r.Output, "", ""
 		f.Remedy = ""
 	}
 	return f

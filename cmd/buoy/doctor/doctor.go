@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
 
@@ -54,8 +53,9 @@ type Finding struct {
 	State  State  `json:"state"`
 	Found  string `json:"found"`
 	Remedy string `json:"remedy"`
-	// Details are raw errors, with which Found ends in parentheses.
+	// Details are raw errors, with which Found ends in parentheses. Brief is then Found without them.
 	Details string `json:"details,omitempty"`
+	Brief   string `json:"brief,omitempty"`
 	// Code is the code that `buoy status` has for the same fault. It is empty if only the doctor finds the fault.
 	Code view.Code `json:"code,omitempty"`
 	// Repair is what `buoy setup` can do on this machine. Address is the floating IP, if the repair concerns an address.
@@ -69,7 +69,7 @@ type Finding struct {
 }
 
 // Fact returns what was found, without the Details.
-func (f Finding) Fact() string { return strings.TrimSuffix(f.Found, " ("+f.Details+")") }
+func (f Finding) Fact() string { return cmp.Or(f.Brief, f.Found) }
 
 func newOK(check, format string, args ...any) Finding {
 	return Finding{Check: check, State: OK, Found: fmt.Sprintf(format, args...)}
@@ -115,9 +115,8 @@ func (f Finding) withCode(code view.Code, doClientsFail bool) Finding {
 // repair is for this machine.
 func (d *doctor) convertFinding(check string, f view.Finding) Finding {
 	found := Finding{Check: check, Found: f.Fact(), Remedy: f.Remedy}.withCode(f.Code, false)
-	if !strings.Contains(found.Found, f.Details) {
-		found.Found += " (" + f.Details + ")"
-		found.Details = f.Details
+	if details := f.ExtraDetails(); details != "" {
+		found.Found, found.Brief, found.Details = f.Fact()+" ("+details+")", f.Fact(), details
 	}
 	if f.Member == d.Config.Node.ID && f.Repair != "" {
 		found.Repair = f.Repair

@@ -40,7 +40,7 @@ func (check Check) Findings(ctx context.Context, c *config.Config) []view.Findin
 		return nil
 	}
 	fact, advice := remedy.SplitAdvice(err)
-	return []view.Finding{view.NewFinding(check.Code, c.Node.ID+": "+fact).WithAdvice(advice).About(c.Node.ID)}
+	return []view.Finding{view.NewSharedFinding(check.Code, c.Node.ID, view.Subject).WithOutput(fact).WithAdvice(advice)}
 }
 
 // detailedError has a specific text for users, and wraps a general error that callers test for with errors.Is.

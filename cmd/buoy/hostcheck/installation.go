@@ -57,8 +57,8 @@ func AddressUnit(ip netip.Addr) string { return fmt.Sprintf("buoy-address@%s.ser
 // MissingAddress returns the finding that member lacks the address local, at which the clients of the floating IP ip arrive.
 func MissingAddress(member string, ip, local netip.Addr) view.Finding {
 	if local != ip {
-		fact := fmt.Sprintf("the clients of %s arrive at the anchor address %s, which is on no interface of %s", ip, local, member)
-		return view.NewFinding(view.AddressMissing, fact).About(member).At(ip).
+		const format = "the clients of %s arrive at the anchor address %s, which is on no interface of {subject}"
+		return view.NewSharedFinding(view.AddressMissing, member, format, ip, local).At(ip).
 			Advise("add it there: %s. Make sure that each boot does so too", remedy.Commandf("sudo ip address add %s/16 dev eth0", local))
 	}
 	// The unit stays active when something removes the address, so starting it would do nothing.
@@ -66,13 +66,13 @@ func MissingAddress(member string, ip, local netip.Addr) view.Finding {
 	if !IsUnitEnabled("", AddressUnit(ip)) {
 		command = fmt.Sprintf("sudo systemctl enable buoy-address@%s && %s", ip, command)
 	}
-	fact := fmt.Sprintf("%s is on no interface of %s, which needs it at all times", ip, member)
-	return view.NewFinding(view.AddressMissing, fact).Advise("add it there: %s", remedy.Command(command)).About(member).At(ip).WithRepair(view.RepairAddress)
+	return view.NewSharedFinding(view.AddressMissing, member, "%s is on no interface of {subject}, which [needs|need] it at all times", ip).
+		Advise("add it there: %s", remedy.Command(command)).At(ip).WithRepair(view.RepairAddress)
 }
 
 // StoppedBridge returns the finding that the bridge on member is enabled, and does not run.
 func StoppedBridge(member string) view.Finding {
-	return view.NewFinding(view.BridgeStopped, "the bridge on "+member+" is enabled, but does not run").About(member).WithRepair(view.RepairStartBridge).
+	return view.NewSharedFinding(view.BridgeStopped, member, "the bridge on {subject} is enabled, but does not run").WithRepair(view.RepairStartBridge).
 		Advise("start it there: %s. If it stops again, read its log: %s",
 			remedy.Command("sudo systemctl start buoy-bridge"), remedy.Command("journalctl -u buoy-bridge"))
 }
@@ -80,11 +80,6 @@ func StoppedBridge(member string) view.Finding {
 // HAProxyHost returns this machine's addresses in the form that package haproxycfg takes.
 func (in Installation) HAProxyHost() haproxycfg.Host {
 	return haproxycfg.Host{Private: in.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, CanOpenSocket: func(string) bool { return true }}
-}
-
-// newWarning returns a warning about this machine.
-func (in Installation) newWarning(code view.Code, fact string, advice remedy.Advice) view.Finding {
-	return view.NewFinding(code, fact).WithAdvice(advice).About(in.Config.Node.ID)
 }
 
 // findHAProxyCheck returns the first check of HAProxy in the configuration, or nil if there is no such check.
@@ -111,13 +106,13 @@ func (in Installation) CompareWithCheck() []view.Finding {
 	}
 	name := in.Config.Node.ID
 	if served, moved := in.findMovedPorts(monitor); moved {
-		fact := fmt.Sprintf("HAProxy on %s now serves clients at %s, but buoy.yaml has %s", name,
+		f := view.NewSharedFinding(view.PortsChanged, name, "HAProxy on {subject} now serves clients at %s, but buoy.yaml has %s",
 			haproxycfg.DescribePorts(served, ", "), haproxycfg.DescribePorts(in.configuredPorts(monitor), ", "))
 		if omitted := haproxycfg.DescribeOmittedPorts(in.HAProxy.ListOmittedPorts(in.HAProxyHost())); omitted != "" {
-			fact += ". HAProxy has more ports, but " + omitted
+			f = f.AddSentence("HAProxy has more ports, but %s", omitted)
 		}
-		advice := remedy.Advise("if that is intended, %s to update buoy.yaml; otherwise correct the bind lines in haproxy.cfg", adviceRunSetup)
-		return []view.Finding{in.newWarning(view.PortsChanged, fact, advice).WithRepair(view.RepairPorts)}
+		f = f.Advise("if that is intended, %s to update buoy.yaml; otherwise correct the bind lines in haproxy.cfg", adviceRunSetup)
+		return []view.Finding{f.WithRepair(view.RepairPorts)}
 	}
 	var lost []string
 	addedBySetup := strings.HasSuffix(check.Socket, "/"+haproxycfg.SocketName)
@@ -131,8 +126,8 @@ func (in Installation) CompareWithCheck() []view.Finding {
 	if len(lost) == 0 {
 		return nil
 	}
-	fact := fmt.Sprintf("haproxy.cfg on %s lacks lines that buoy needs to check HAProxy: %s", name, strings.Join(lost, ", "))
-	return []view.Finding{in.newWarning(view.HAProxyLines, fact, adviceRunSetup).WithRepair(view.RepairHAProxyLines)}
+	f := view.NewSharedFinding(view.HAProxyLines, name, "haproxy.cfg on {subject} lacks lines that buoy needs to check HAProxy: %s", strings.Join(lost, ", "))
+	return []view.Finding{f.WithAdvice(adviceRunSetup).WithRepair(view.RepairHAProxyLines)}
 }
 
 // configuredPorts returns the clients' ports of buoy.yaml, and the port of the monitor URL if the check fails there.
@@ -180,15 +175,16 @@ func (in Installation) CheckBridge(p haproxycfg.Plan) (found []view.Finding) {
 	lacksLines := p.Bridge.LacksBind || (p.Bridge.LacksHeader && keepsAddress)
 	switch {
 	case in.BridgeInUse && lacksLines:
-		fact := fmt.Sprintf("haproxy.cfg on %s lacks lines for the bridge", name)
-		found = append(found, in.newWarning(view.BridgeLines, fact, adviceRunSetup).WithRepair(view.RepairBridgeLines))
+		f := view.NewSharedFinding(view.BridgeLines, name, "haproxy.cfg on {subject} lacks lines for the bridge").Because("lacks lines")
+		found = append(found, f.WithAdvice(adviceRunSetup).WithRepair(view.RepairBridgeLines))
 	case len(p.Bridge.Strangers) > 0 && !awaitsPartner:
-		fact := fmt.Sprintf("haproxy.cfg on %s still accepts the PROXY protocol from %s, which is not a balancer of this cluster", name, p.Bridge.Strangers[0])
-		found = append(found, in.newWarning(view.BridgeLines, fact, adviceRunSetup).WithRepair(view.RepairBridgeLines))
+		const format = "haproxy.cfg on {subject} still accepts the PROXY protocol from %s, which is not a balancer of this cluster"
+		f := view.NewSharedFinding(view.BridgeLines, name, format, p.Bridge.Strangers[0]).Because("stranger")
+		found = append(found, f.WithAdvice(adviceRunSetup).WithRepair(view.RepairBridgeLines))
 	}
 	if in.BridgeInUse && keepsAddress && len(p.Rules) > 0 {
-		fact := fmt.Sprintf("in haproxy.cfg on %s, %s", name, haproxycfg.MisjudgedClients)
-		found = append(found, in.newWarning(view.BridgeRules, fact, remedy.Advise("change them, and reload HAProxy. To see how, run there: %s", remedy.Doctor)))
+		f := view.NewSharedFinding(view.BridgeRules, name, "in haproxy.cfg on {subject}, "+haproxycfg.MisjudgedClients)
+		found = append(found, f.Advise("change them, and reload HAProxy. To see how, run there: %s", remedy.Doctor))
 	}
 	return found
 }

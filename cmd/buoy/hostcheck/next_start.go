@@ -3,7 +3,6 @@ package hostcheck
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"slices"
@@ -72,9 +71,9 @@ func DescribeDisabled(member string, units []string) []view.Finding {
 	if len(units) == 0 {
 		return nil
 	}
-	fact := fmt.Sprintf("the next boot of %s would not start %s", member, strings.Join(units, " and "))
-	f := view.NewFinding(view.UnitDisabled, fact).Advise("enable that there: %s", remedy.Commandf("sudo systemctl enable %s", strings.Join(units, " ")))
-	return []view.Finding{f.About(member).WithRepair(view.RepairEnableUnits)}
+	f := view.NewSharedFinding(view.UnitDisabled, member, "the next boot of {subject} would not start %s", strings.Join(units, " and ")).
+		Advise("enable that there: %s", remedy.Commandf("sudo systemctl enable %s", strings.Join(units, " ")))
+	return []view.Finding{f.WithRepair(view.RepairEnableUnits)}
 }
 
 // DescribeFailingStart returns the finding that the daemon of member would not start again, because of err.
@@ -89,8 +88,8 @@ func DescribeFailingStart(member string, err error) view.Finding {
 	case advice.Text == "":
 		advice = remedy.Advise("correct that, and test it there: %s", remedy.Command("sudo buoy check"))
 	}
-	fact = fmt.Sprintf("buoy would not start again on %s: %s", member, fact)
-	return view.NewFinding(view.WouldNotStart, fact).WithAdvice(advice).About(member).WithRepair(FindFileRepair(err))
+	return view.NewSharedFinding(view.WouldNotStart, member, "buoy would not start again on {subject}").WithOutput(fact).
+		WithAdvice(advice).WithRepair(FindFileRepair(err))
 }
 
 // FindFileRepair returns what `buoy setup` can do about a file that the daemon cannot use, or "".

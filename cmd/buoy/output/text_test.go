@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -20,9 +21,19 @@ func TestErrorsAndFindingsStayText(t *testing.T) {
 
 func TestCheckHasNoPerformanceData(t *testing.T) {
 	var out strings.Builder
-	Check(&out, view.Status{Health: view.HealthWarning, Problems: []view.Finding{{Text: "OK | load=3"}, {Text: "a|b"}}})
+	Check(&out, view.Status{Health: view.HealthWarning, Problems: []view.Finding{view.NewFinding(view.Other, "OK | load=3"), view.NewFinding(view.Other, "a|b")}})
 	if got := out.String(); strings.Contains(got, "|") || !strings.Contains(got, "OK ¦ load=3") {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestFirstLineOfCheckHasTheWholeCause(t *testing.T) {
+	var s view.Status
+	s.Warn(view.DescribeCheck("lb1", fsm.Check{Name: "side", Output: "Failed. Disk is 99 % full"}).AddSentence("The address stays"))
+	var out strings.Builder
+	Check(&out, s)
+	if lines := strings.Split(out.String(), "\n"); !strings.HasSuffix(lines[0], "lb1: Failed. Disk is 99 % full.") || lines[1] != "The address stays." {
+		t.Errorf("%q", lines)
 	}
 }
 

@@ -1,0 +1,51 @@
+package view
+
+import (
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// ShownProblems returns the Problems for people: those that no other problem hides.
+func (s Status) ShownProblems() []Finding {
+	return slices.DeleteFunc(slices.Clone(s.Problems), func(f Finding) bool { return slices.ContainsFunc(s.Problems, f.isHiddenBy) })
+}
+
+// isHiddenBy reports whether the finding other makes this finding redundant, so that output for people omits this finding.
+func (f Finding) isHiddenBy(other Finding) bool {
+	switch {
+	case f.IsSame(other):
+		return false
+	case other.Code == NoNetwork, f.repeatsCloudError(other):
+		return true
+	case f.Cause == causeSilentMachine && other.Code == NoLeader:
+		return true
+	case !other.IsAboutAll && (other.Member != f.Member || f.Member == ""):
+		return false
+	case f.Code == FailedCheck && other.Code == NoServer && other.IsAboutAll:
+		return f.isAboutStoppedServers()
+	case f.Code == FailedCheck: // A finding about the clients is made from the finding about its cause.
+		return other.Code != FailedCheck && f.hasSameCause(other.Parts)
+	case f.Code == CannotWrite && other.Code == PubliclyUnreachable:
+		return f.IsUnexplained
+	case f.Code == Backends:
+		return other.Code == FailedCheck && other.isAboutStoppedServers()
+	}
+	return slices.Contains(f.Code.Meaning().HiddenBy, other.Code)
+}
+
+// isAboutStoppedServers reports whether f says that a check has found all servers down.
+func (f Finding) isAboutStoppedServers() bool {
+	return f.Cause == fsm.CauseNoBackends || f.Cause == fsm.CauseNoChecked
+}
+
+// repeatsCloudError reports whether f is about an error of the cloud whose cause the finding other already names.
+func (f Finding) repeatsCloudError(other Finding) bool {
+	switch {
+	case f.Code == Unconfirmed && other.Code == CannotWrite:
+		return f.hasSameCause(other.Parts)
+	case f.Code == Unconfirmed, f.Code == CannotWrite:
+		return other.Code == Unheld && other.Cause == CauseNoAddress(other.Address) && f.Cause == other.Cause
+	}
+	return false
+}
