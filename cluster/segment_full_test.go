@@ -64,7 +64,7 @@ func TestMembersThatDisagreeTakeTurns(t *testing.T) {
 	threeOnASegment(t, func(t *testing.T, w *world) {
 		believe := func(until time.Time) {
 			for _, n := range w.nodes {
-				n.postToLoop(func(l *loop) { l.handoverBackoff[n.member.ID] = backoff{until: until} })
+				n.postToLoop(func(l *loop) { l.handovers.backoffs[n.member.ID] = backoff{until: until} })
 			}
 		}
 		believe(time.Now().Add(time.Hour))

@@ -153,7 +153,7 @@ func (l *loop) addCloudAnswers(v *placement.Address, r reading) {
 	if !l.cfg.Local {
 		return
 	}
-	for id, b := range l.handoverBackoff {
+	for id, b := range l.handovers.backoffs {
 		if b.until.After(r.now) { // the member would have to lead to get the address
 			v.Refused[id] = b.until
 		}

@@ -1,0 +1,241 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/clock"
+)
+
+const (
+	// If a member does not take over, the leader asks it again after handoverRetryDelay. The delay doubles each time, up to
+	// maxHandoverRetryDelay.
+	handoverRetryDelay    = time.Second
+	maxHandoverRetryDelay = time.Minute
+	// A leader that was handed the leadership, and hands it over again within shortTerm, may disagree with the former leader
+	// about who should lead. It makes maxImmediateHandovers such handovers without delay. After that it waits for
+	// disputeDelay before it hands over to the same member, and the delay doubles each time, up to maxDisputeDelay. A minute
+	// without such a handover resets the count.
+	shortTerm             = 5 * time.Second
+	maxImmediateHandovers = 2
+	disputeDelay          = 3 * time.Second
+	maxDisputeDelay       = 30 * time.Second
+	// searchInterval is the time between two searches for a better informed leader. A new leader waits as long before the first
+	// search, because it takes a silent holder for reachable at first.
+	searchInterval = 5 * time.Second
+	// After a handover to such a leader, the next one waits for strandedDelay. The delay doubles each time, up to maxStrandedDelay.
+	strandedDelay    = 30 * time.Second
+	maxStrandedDelay = 2 * time.Minute
+)
+
+// handoverRules chooses who should lead, and remembers how earlier handovers have ended. It reads no clock, and starts nothing.
+type handoverRules struct {
+	// backoffs says, by member ID, until when a member must not be asked to take over. With Config.Local, other members get the
+	// addresses during that time. The backoff outlives a term.
+	backoffs map[string]backoff
+	disputes map[string]disputeCount // by member ID
+	asked    string                  // the member that was last asked to take over, until another term begins
+	search   leaderSearch            // of the present term
+	stranded backoff                 // limits the handovers to a better informed leader
+}
+
+func newHandoverRules() handoverRules {
+	return handoverRules{backoffs: map[string]backoff{}, disputes: map[string]disputeCount{}}
+}
+
+// backoff is how often something has failed in a row, and when it may be tried again.
+type backoff struct {
+	failures int
+	until    time.Time
+}
+
+// disputeCount is how often a member has taken over from this node in a row, and when it last did.
+type disputeCount struct {
+	times int
+	last  time.Time
+}
+
+// leaderSearch is the state of a leader that looks for a member which hears more balancers.
+type leaderSearch struct {
+	running bool
+	due     time.Time
+	found   string // the ID of such a member; "" if there is none
+}
+
+// leaderFacts is what a leader knows when it chooses the next leader.
+type leaderFacts struct {
+	placement.Decision
+	now     time.Time
+	leaders []placement.Candidate // the members that can lead, best first
+
+	isStopping bool
+	// isBusy says that a handover is running, or that an entry or an order would be lost with this term.
+	isBusy bool
+	// isAtRest says that every address is where it belongs, and needsOtherLeader that one waits for what this node cannot do.
+	isAtRest, needsOtherLeader bool
+	requested                  string // the ID of the member to which an operator is moving the first address
+
+	// termBegan is when this term began, and leadsSince includes the terms that were lost just before. askedToLeadAt is when
+	// another leader last asked this node to take over.
+	termBegan, leadsSince, askedToLeadAt time.Time
+}
+
+// leaderChoice is what a leader should do about the leadership. It keeps leading unless next is set.
+type leaderChoice struct {
+	next *placement.Candidate
+	// isDue says that the handover cannot wait for the addresses to rest. isDisputed says that it suggests that the members disagree
+	// about who should lead.
+	isDue, isDisputed bool
+	isAlone           bool // no other member can lead
+	// If unheard is not empty, the leader should ask the members in toAsk whether they hear one of those balancers, and pass the
+	// result to noteSearch.
+	toAsk, unheard []placement.Candidate
+}
+
+// chooseLeader returns who should take over: at once if something is due that this node cannot do, otherwise when every address
+// is at rest.
+func (h *handoverRules) chooseLeader(f leaderFacts) (choice leaderChoice) {
+	isSelf := func(c placement.Candidate) bool { return c.Member.ID == f.Self }
+	f.leaders = slices.DeleteFunc(slices.Clone(f.leaders), func(c placement.Candidate) bool {
+		if isSelf(c) {
+			return f.isStopping
+		}
+		return h.isDelayed(c.Member.ID, f.now)
+	})
+	others := slices.DeleteFunc(slices.Clone(f.leaders), isSelf)
+	choice.isAlone = len(others) == 0
+	if f.isBusy || len(f.leaders) == 0 {
+		return choice
+	}
+	best, isDue := f.leaders[0], f.isStopping || f.needsOtherLeader
+	informed, unheard := h.findBetterInformed(f)
+	if informed != nil { // That member may find a target for a stranded address, which matters more than its rank.
+		best, isDue = *informed, true
+	}
+	choice.toAsk, choice.unheard = others, unheard
+	switch {
+	case isSelf(best):
+		return choice
+	case !best.Voter:
+		return choice // In a pair, changeVote gives the partner its vote first.
+	case !isDue && !f.mayHandOverByRank():
+		return choice
+	}
+	h.asked = best.Member.ID
+	choice.next, choice.isDue, choice.isDisputed = &best, isDue, f.isDisputed(best.Member.ID, isDue)
+	return choice
+}
+
+// findBetterInformed returns a member that should lead because an address is stranded, and the member hears a balancer that this
+// leader does not hear. Until it knows such a member, it returns those balancers whenever a search is due.
+func (h *handoverRules) findBetterInformed(f leaderFacts) (informed *placement.Candidate, unheard []placement.Candidate) {
+	if f.now.Sub(f.leadsSince) < searchInterval {
+		return nil, nil
+	}
+	if !f.hasStrandedAddress() {
+		h.stranded, h.search.found = backoff{}, ""
+		return nil, nil
+	}
+	if i := slices.IndexFunc(f.leaders, func(c placement.Candidate) bool { return c.Member.ID == h.search.found }); i >= 0 {
+		h.stranded = backoff{h.stranded.failures + 1, f.now.Add(clock.Backoff(strandedDelay, maxStrandedDelay, h.stranded.failures))}
+		h.search.found = ""
+		return &f.leaders[i], nil
+	}
+	if h.search.running || h.search.due.After(f.now) || h.stranded.until.After(f.now) {
+		return nil, nil
+	}
+	unheard = slices.DeleteFunc(slices.Clone(f.Members), func(c placement.Candidate) bool {
+		return c.Reachable || c.Drained || c.Member.Role != fsm.RoleBalancer
+	})
+	h.search.running = len(unheard) > 0
+	return nil, unheard
+}
+
+func (f leaderFacts) hasStrandedAddress() bool {
+	return slices.ContainsFunc(f.Placements, func(p placement.Placement) bool { return p.Stranded })
+}
+
+// mayHandOverByRank reports whether a better leader may take over although nothing is due.
+func (f leaderFacts) mayHandOverByRank() bool {
+	switch {
+	case !f.isAtRest:
+		return false // An election would delay the work that is under way.
+	case f.Local && slices.ContainsFunc(f.Placements, func(p placement.Placement) bool { return p.Leave && !p.Next.IsZero() }):
+		return false // A failover is about to begin, and this node may have been handed the leadership as its target.
+	case !f.hasStrandedAddress():
+		return true
+	case f.IsPair():
+		return true // A pair has no third balancer that only this node might hear.
+	}
+	// While an address is stranded, this node may lead just because it hears more balancers than the best leader. So it keeps
+	// leading for as long as it can.
+	return !slices.ContainsFunc(f.leaders, func(c placement.Candidate) bool { return c.Member.ID == f.Self })
+}
+
+// isDisputed reports whether a handover to the member id suggests that the members disagree about who should lead.
+func (f leaderFacts) isDisputed(id string, isDue bool) bool {
+	switch {
+	case f.requested == id:
+		return false // An operator has chosen that member.
+	case f.isStopping:
+		return false // No member hands back to a node that is stopping.
+	case f.IsPair() && !isDue:
+		return false // Both members of a pair agree on who holds an address that is at rest.
+	case f.now.Sub(f.termBegan) >= shortTerm:
+		return false // A disagreement would have shown at the start of the term.
+	}
+	// A short term points to a dispute only if the former leader chose this node.
+	return f.termBegan.Sub(f.askedToLeadAt) < shortTerm
+}
+
+// isDelayed reports whether the member id must not be asked to take over now.
+func (h *handoverRules) isDelayed(id string, now time.Time) bool {
+	return h.backoffs[id].until.After(now)
+}
+
+// noteSearch notes the end of a search. found is the ID of a member that hears more balancers, or "".
+func (h *handoverRules) noteSearch(found string, now time.Time) {
+	h.search = leaderSearch{due: now.Add(searchInterval), found: found}
+}
+
+// noteDispute notes that the member id has taken over from this node after a short term that had itself begun with a handover.
+// If members kept handing over to each other, no member would serve. So this node waits longer each time before it hands over to
+// id again.
+func (h *handoverRules) noteDispute(id string, now time.Time) {
+	count := h.disputes[id]
+	if now.Sub(count.last) > time.Minute {
+		count.times = 0
+	}
+	count.times, count.last = count.times+1, now
+	h.disputes[id] = count
+	if count.times >= maxImmediateHandovers {
+		h.backoffs[id] = backoff{until: now.Add(clock.Backoff(disputeDelay, maxDisputeDelay, count.times-maxImmediateHandovers))}
+	}
+}
+
+// noteLeader notes that a term of the member id has begun. It returns the ID of another member that was asked to take over, or "".
+func (h *handoverRules) noteLeader(id string) (passedOver string) {
+	passedOver, h.asked = h.asked, ""
+	if passedOver != id {
+		return passedOver
+	}
+	h.backoffs[id] = backoff{until: h.backoffs[id].until} // This keeps a delay that noteDispute has set.
+	return ""
+}
+
+// noteFailure notes that the member id has not taken over, and returns how long the next attempt must wait.
+func (h *handoverRules) noteFailure(id string, now time.Time) time.Duration {
+	failures := h.backoffs[id].failures
+	delay := clock.Backoff(handoverRetryDelay, maxHandoverRetryDelay, failures)
+	h.backoffs[id] = backoff{failures + 1, now.Add(delay)}
+	return delay
+}
+
+// forget deletes what is kept about the members for which hasLeft returns true.
+func (h *handoverRules) forget(hasLeft func(id string) bool) {
+	maps.DeleteFunc(h.backoffs, func(id string, _ backoff) bool { return hasLeft(id) })
+	maps.DeleteFunc(h.disputes, func(id string, _ disputeCount) bool { return hasLeft(id) })
+}
