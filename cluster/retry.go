@@ -28,7 +28,7 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 	if out.Away {
 		l.noteFoundElsewhere(a, o.IP, out.From, now)
 	}
-	isCauseOpen := l.self.faultOf(causeClaim) == "" || l.hasNewOption(o.IP)
+	isCauseOpen := l.self.faultOf(causeClaim) == "" || l.selfTest.hasNewOption(o.IP, l.published.Load().decision)
 	if isOwnFault(err) && isCauseOpen { // a self-test tells whether this node or the target is at fault
 		l.selfTest.requestAfter(err, fsm.Refusal{IP: o.IP, Member: o.To}, now)
 	}
