@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -28,14 +29,65 @@ type aloneState struct {
 	running bool
 }
 
+// startIfDue reports whether to ask now, and whether that is the first question. seemsGone says that the hint contradicts the
+// cloud's last answer.
+func (a *aloneState) startIfDue(now time.Time, seemsGone bool) (isDue, isFirst bool) {
+	if a.running {
+		return false, false // The cloud has not answered the last question yet.
+	}
+	if a.since.IsZero() {
+		a.since = now
+	}
+	interval := askAloneInterval
+	if now.Sub(a.since) >= askAloneQuicklyFor && !seemsGone {
+		interval = askAloneSlowInterval
+	}
+	if now.Sub(a.askedAt) < interval-tickInterval/10 { // The steps of the loop are not exactly a tick apart.
+		return false, false
+	}
+	a.running, a.askedAt = true, now
+	return true, a.since.Equal(now)
+}
+
+// aloneConfirmation is when the cloud last named this node as the holder while it had no leader. It is safe for concurrent use.
+type aloneConfirmation struct{ at atomic.Pointer[time.Time] }
+
+// isValid reports whether that was recently.
+func (c *aloneConfirmation) isValid(now time.Time) bool {
+	at := c.at.Load()
+	return at != nil && now.Sub(*at) < aloneLifetime
+}
+
+func (c *aloneConfirmation) clear() { c.at.Store(nil) }
+
+// aloneAnswer is the result of one question.
+type aloneAnswer struct {
+	askedAt time.Time
+	isFirst bool
+	err     error
+	isHere  bool // the cloud names this node
+	// isHinted says that the hint had the address before the question, and that the machine can still read its hint. Otherwise the
+	// hint may date from before the machine lost its whole network.
+	isHinted bool
+}
+
+// note updates the confirmation. An outage of the API alone must not run a hook, so the hint stands in for a missing answer. A hint
+// can keep this node MASTER, but cannot make it MASTER again.
+func (c *aloneConfirmation) note(answer aloneAnswer, now time.Time) {
+	switch {
+	case answer.err == nil && !answer.isHere:
+		c.clear()
+	case answer.err == nil, answer.isHinted && (answer.isFirst || c.isValid(now)):
+		c.at.Store(&answer.askedAt)
+	}
+}
+
 // askCloudIfAlone asks the cloud for the holder of the first address, if this node is the holder of a pair and has no leader.
 func (l *loop) askCloudIfAlone(r reading) {
-	a := &l.alone
-	now := r.now
 	if !l.isAloneInPair() {
-		a.since = time.Time{}
+		l.alone.since = time.Time{}
 		if r.hasRecentLeader() { // Until then the log may be out of date, although a leader has returned.
-			l.confirmedAloneAt.Store(nil)
+			l.confirmedAlone.clear()
 		}
 		return
 	}
@@ -43,49 +95,22 @@ func (l *loop) askCloudIfAlone(r reading) {
 	if r.state.Claims[ip].Holder != l.cfg.Member.ID {
 		return // A standby is BACKUP with or without a leader.
 	}
-	if a.running {
-		return // The cloud has not answered the last question yet.
-	}
-	if a.since.IsZero() {
-		a.since = now
-	}
 	hint := l.hint.Load()
-	hinted := hint != nil && slices.Contains(hint.Held, ip)
-	seemsGone := hint != nil && !hinted && l.holdsAlone()
-	interval := askAloneInterval
-	if now.Sub(a.since) >= askAloneQuicklyFor && !seemsGone {
-		interval = askAloneSlowInterval
-	}
-	if now.Sub(a.askedAt) < interval-tickInterval/10 { // The steps of the loop are not exactly a tick apart.
+	wasHinted := hint != nil && slices.Contains(hint.Held, ip)
+	isDue, isFirst := l.alone.startIfDue(r.now, hint != nil && !wasHinted && l.holdsAlone())
+	if !isDue {
 		return
 	}
-	a.running = true
-	a.askedAt = now
-	first := a.since.Equal(now)
 	l.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(l.ctx, aloneLifetime/2) // The last confirmation lasts until the next answer.
 		defer cancel()
 		holding, err := l.cfg.Claimer.Holder(ctx, ip)
 		l.postToLoop(func(l *loop) {
-			a.running = false
-			if err == nil {
-				if holding.Instance == l.cfg.Member.Instance {
-					l.confirmedAloneAt.Store(&now)
-				} else {
-					l.confirmedAloneAt.Store(nil)
-				}
-				return
-			}
-			// An outage of the API alone must not run a hook, so the hint stands in for the answer.
-			if !hinted {
-				return
-			}
-			if l.hint.Load() == nil {
-				return // The hint dates from before the machine lost its whole network.
-			}
-			if first || l.holdsAlone() { // A hint can keep this node MASTER, but cannot make it MASTER again.
-				l.confirmedAloneAt.Store(&now)
-			}
+			l.alone.running = false
+			l.confirmedAlone.note(aloneAnswer{
+				askedAt: r.now, isFirst: isFirst, err: err, isHere: holding.Instance == l.cfg.Member.Instance,
+				isHinted: wasHinted && l.hint.Load() != nil,
+			}, time.Now())
 		})
 	})
 }
@@ -104,7 +129,4 @@ func (l *loop) isAloneInPair() bool {
 }
 
 // holdsAlone reports whether the cloud has recently told this node, which had no leader, that it has the address.
-func (n *Node) holdsAlone() bool {
-	at := n.confirmedAloneAt.Load()
-	return at != nil && time.Since(*at) < aloneLifetime
-}
+func (n *Node) holdsAlone() bool { return n.confirmedAlone.isValid(time.Now()) }
