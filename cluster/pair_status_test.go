@@ -123,24 +123,3 @@ func TestStatusSaysWhyTheKeyHasNoEffect(t *testing.T) {
 		w.wantHealth("lb1", view.HealthOK, "no effect, because the cluster has 3 members")
 	})
 }
-
-// TestStandbyWithoutTheVoteProbesTheAddress: lb2 has no vote because it cannot write, and then loses contact with lb1.
-func TestStandbyWithoutTheVoteProbesTheAddress(t *testing.T) {
-	withEmptyWorld(t, func(_ *testing.T, w *world) {
-		p := &publicSide{w: w, faults: map[string]publicFault{}, sent: map[[2]string][]time.Duration{}}
-		w.cloud.failRequestsFrom("lb2", errOwn) // before lb2 starts, so that its first self-test fails
-		for i, name := range []string{"lb1", "lb2"} {
-			w.addNode(name, 150-50*i, func(n *testNode) { n.member.Pair, n.outside = true, p.optionsOf(name) })
-		}
-		w.formCluster("lb1", "lb2")
-		time.Sleep(time.Minute)
-		w.awaitPair("lb1", "lb1", 0)
-		w.clearEvents()
-		w.setIsolated("lb1", true)
-		time.Sleep(10 * time.Second)
-		w.wantHealth("lb2", view.HealthWarning, "lb1 does not answer, so there is no quorum")
-		p.set("lb1", cablePulled)
-		time.Sleep(10 * time.Second)
-		w.wantHealth("lb2", view.HealthDegraded, "lb1 does not answer, so there is no quorum")
-	})
-}

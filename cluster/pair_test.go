@@ -495,23 +495,3 @@ func TestKillAfterEachWriteWhileTheVotePasses(t *testing.T) {
 		}
 	}
 }
-
-func TestVoteRestsAtAStandbyThatClientsDoNotReach(t *testing.T) {
-	withEmptyWorld(t, func(t *testing.T, w *world) {
-		p := &publicSide{w: w, faults: map[string]publicFault{}, sent: map[[2]string][]time.Duration{}}
-		for _, name := range []string{"lb1", "lb2"} {
-			w.addNode(name, 100, func(n *testNode) { n.member.Pair, n.outside = true, p.optionsOf(name) })
-		}
-		w.formCluster("lb1", "lb2")
-		w.awaitPair("lb1", "lb2", 5*time.Second)
-		time.Sleep(15 * time.Second) // for the probes to become steady
-		term := w.leader().replica.Raft.CurrentTerm()
-		w.cloud.holderTime.Store(int64(200 * time.Millisecond))
-		p.set("lb1", noRoute)
-		w.awaitPair("lb2", "lb1", 15*time.Second)
-		w.wantNoWritesFor(10 * time.Second)
-		if elections := w.leader().replica.Raft.CurrentTerm() - term; elections != 1 {
-			t.Errorf("%d elections, want 1", elections)
-		}
-	})
-}

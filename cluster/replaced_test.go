@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -21,6 +22,15 @@ const (
 	// dropTime is how soon after a move the probes of the released address must have ended.
 	dropTime = time.Second
 )
+
+var (
+	testAnchor = netip.MustParseAddr("10.17.0.5")
+	testAPI    = netip.MustParseAddrPort("198.51.100.53:443")
+)
+
+func hasProblem(s view.Status, code view.Code) bool {
+	return slices.ContainsFunc(s.Problems, func(f view.Finding) bool { return f.Code == code })
+}
 
 // replacingCloud is the internet of a world in which the floating IP replaces the holder's public address, as at AWS.
 type replacingCloud struct {

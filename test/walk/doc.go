@@ -8,6 +8,7 @@
 //	TestGallery                      what operators read in common situations; -update rewrites testdata/gallery
 //	TestSimNoMoveToAFaultyStandby    does each way to move the address avoid a standby with each known fault?
 //	TestSimAllRules                  walks: are clients served, even if faults are not repaired?
+//	TestSimChaos                     is no write forbidden, if faults follow each other faster than buoy recovers?
 //	TestSimRecoveries                does only one side write when lost members return after `buoy recover`?
 //	TestSimFalseEvidence             does the address stay if a harmless symptom recurs on every holder?
 //	TestSimBesideThePreviousRelease  histories and walks with members of the previous release
@@ -20,5 +21,6 @@
 // BUOY_SIM is the number of seeds. Raft's timers are not seeded, so a failure may need several runs to recur. BUOY_TEST_LOG=debug
 // prints the daemons' logs.
 //
-// Add a history to a list in histories*_test.go, using the steps in expect_test.go. Add a random fault to events_test.go.
+// Add a history to a list in histories*_test.go, using the steps in expect_test.go. Add a random fault to events_test.go,
+// or to chaos_test.go if clients need not be served during it.
 package walk

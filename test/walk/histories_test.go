@@ -40,7 +40,7 @@ func allHistories() []history {
 func TestHistories(t *testing.T) { playHistories(t, func(all []shape) []shape { return all[:1] }) }
 
 func playHistories(t *testing.T, choose func([]shape) []shape) {
-	for _, h := range slices.Concat(allHistories(), recoveries, witnessRecoveries, slowDisks, poorMachines) {
+	for _, h := range slices.Concat(allHistories(), recoveries, witnessRecoveries, slowDisks, poorMachines, clientPaths) {
 		t.Run(h.name, func(t *testing.T) {
 			t.Parallel()
 			for _, s := range choose(h.shapes) {

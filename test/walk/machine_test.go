@@ -45,6 +45,7 @@ type machine struct {
 	record          *clusterevents.FaultRecord
 	events          []fsm.Event
 	clientArrivedAt time.Time // when it has last seen a new client
+	onLinkChange    func()    // tells the daemon
 
 	// daemon is nil while no daemon runs. The goroutines of a killed daemon go on until ended is closed, but reach nobody.
 	daemon    host.Daemon
@@ -56,11 +57,13 @@ type machine struct {
 
 // faults lists everything that can be wrong with one machine. The zero value is a healthy machine.
 type faults struct {
-	isolated    bool // from the private network
-	public      publicFault
-	answerDelay time.Duration // of its daemon, except for raft
-	fsyncTime   time.Duration
-	cursed      bool // floating IPs do not arrive here, although its own address works
+	isolated     bool // from the private network
+	rejects      bool // while it is isolated, connections to it are refused at once
+	losesReports bool // that its daemon sends to the leader
+	public       publicFault
+	answerDelay  time.Duration // of its daemon, except for raft
+	fsyncTime    time.Duration
+	cursed       bool // floating IPs do not arrive here, although its own address works
 
 	haproxyDead  bool
 	haproxyHangs bool      // its ports stay open
@@ -185,7 +188,8 @@ func (m *machine) describeForDaemon() host.Machine {
 	config := host.Machine{
 		Member: m.member, Spread: m.spread, Heartbeat: cmp.Or(m.heartbeat, lanHeartbeat), Local: m.provider == layer2,
 		Disk: m.disk, AwaitWrite: m.newDiskQueue(), Transport: m.transport, Dial: p.dial, Linked: p.isLinked, Connect: p.connectPrivately,
-		Outside: m.outsideOptions(), Compare: m.compareWithHolder, Boottime: func() time.Duration { return time.Since(bootedAt) },
+		LosesReports: func() bool { return m.checkLocked(func() bool { return m.losesReports }) },
+		Outside:      m.outsideOptions(), Compare: m.compareWithHolder, Boottime: func() time.Duration { return time.Since(bootedAt) },
 		Notify: func(e fsm.Event) { m.locked(func() { m.events = append(m.events, e) }) },
 		Log:    hclog.NewNullLogger(), Faults: m.record,
 	}

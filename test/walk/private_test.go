@@ -17,7 +17,7 @@ import (
 
 var errRefused = fmt.Errorf("connect: %w", syscall.ECONNREFUSED)
 
-// canReach reports whether packets pass between this machine and other on the private network. The caller must hold the lock.
+// canReach reports whether this machine gets answers from other on the private network. The caller must hold the lock.
 func (m *machine) canReach(other *machine) bool {
 	return m == other || (!m.off && !other.off && !m.isolated && !other.isolated && !m.cuts[[2]*machine{m, other}])
 }
@@ -28,6 +28,11 @@ func (m *machine) setCut(other *machine, cut bool) {
 }
 
 func (m *machine) cutFrom(other *machine) { m.changeAndPropagate(func() { m.setCut(other, true) }) }
+
+// cutOneWay lets no request of this machine reach other. The requests of other are still answered.
+func (m *machine) cutOneWay(other *machine) {
+	m.changeAndPropagate(func() { m.cuts[[2]*machine{m, other}] = true })
+}
 
 // connectRaft connects the transports of the daemons that hear each other. As the members' port does, it refuses the streams of
 // another cluster. The caller has the lock.
@@ -55,6 +60,9 @@ func (p process) reach(ctx context.Context, address string) (*machine, error) {
 	to := p.lb(int(at.Addr().As4()[3]))
 	if p.checkLocked(func() bool { return !p.isKilled() && p.canReach(to) }) {
 		return to, nil
+	}
+	if p.checkLocked(func() bool { return to.rejects }) {
+		return nil, errRefused
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -107,7 +115,7 @@ func (p process) connectPrivately(ctx context.Context, address string) error {
 func (p process) isLinked(id string) (linked bool) {
 	p.locked(func() {
 		for _, m := range p.machines {
-			linked = linked || (m.member.ID == id && (m.daemon != nil || m.off))
+			linked = linked || (m.member.ID == id && !m.rejects && (m.daemon != nil || m.off))
 		}
 	})
 	return linked

@@ -34,6 +34,33 @@ func (m *machine) setPublic(fault publicFault) {
 	m.setFaults(func(all *faults) { all.public = fault })
 }
 
+// loseLink takes the public link down, and lets the kernel tell the daemon.
+func (m *machine) loseLink() {
+	m.setPublic(noRoute)
+	var notify func()
+	m.locked(func() { notify = m.onLinkChange })
+	notify()
+}
+
+// probe is a half-open connection with which a member has tested an address.
+type probe struct {
+	from *machine
+	to   netip.Addr
+	at   time.Time
+}
+
+// listProbes returns when the machine has probed the address to.
+func (m *machine) listProbes(to netip.Addr) (times []time.Time) {
+	m.locked(func() {
+		for _, p := range m.probes {
+			if p.from == m && p.to == to {
+				times = append(times, p.at)
+			}
+		}
+	})
+	return times
+}
+
 // The following methods need the lock.
 
 // isPlugged reports whether the machine has its public link.
@@ -102,6 +129,7 @@ func (m *machine) outsideOptions() outside.Options {
 		return o
 	}
 	o.Locate = m.locate
+	o.WatchLinks = func(_ context.Context, changed func()) { m.locked(func() { m.onLinkChange = changed }) }
 	switch m.provider {
 	case layer2:
 		o.Carrying = outside.CarriedByBuoy
@@ -204,6 +232,7 @@ func (n publicNetwork) HalfOpen(ctx context.Context, addresses []netip.AddrPort)
 	n.locked(func() {
 		for i, at := range addresses {
 			errs[i] = n.probe(at.Addr())
+			n.probes = append(n.probes, probe{n.machine, at.Addr(), time.Now()})
 		}
 	})
 	if slices.Contains(errs, context.DeadlineExceeded) {

@@ -51,6 +51,8 @@ type shape struct {
 	weighted bool
 	// previous names the machines that run the previous release.
 	previous []string
+	// prepare, unless nil, changes the site before the first daemon starts.
+	prepare func(*site)
 }
 
 func (s shape) String() string {
@@ -96,6 +98,7 @@ type site struct {
 	cuts     map[[2]*machine]bool // links of the private network
 	cloud    cloud
 	arrivals uint64 // of clients
+	probes   []probe
 }
 
 // sharedFaults are the faults that belong to no machine.
@@ -139,6 +142,9 @@ func newSite(t *testing.T, sh shape) *site {
 	}
 	for i, priority := range append(slices.Clone(sh.priorities), 100) {
 		s.machines = append(s.machines, s.newMachine(i+1, priority))
+	}
+	if sh.prepare != nil {
+		sh.prepare(s)
 	}
 	return s
 }

@@ -89,19 +89,22 @@ type walk struct {
 	*site
 	random *rand.Rand
 	judge  *judge
+	safety *safetyJudge // nil except in TestSimChaos
 	events []event
 }
 
 func newWalk(s *site, random *rand.Rand) *walk {
-	w := &walk{site: s, random: random, judge: newJudge(s)}
-	for _, e := range events {
-		if !e.needsCloud || s.provider != layer2 {
-			for range e.weight {
-				w.events = append(w.events, e)
-			}
+	return &walk{site: s, random: random, judge: newJudge(s), events: expandEvents(events, s.provider)}
+}
+
+// expandEvents returns the events that can happen with the provider, each as often as its weight says.
+func expandEvents(all []event, p provider) (expanded []event) {
+	for _, e := range all {
+		if !e.needsCloud || p != layer2 {
+			expanded = append(expanded, slices.Repeat([]event{e}, e.weight)...)
 		}
 	}
-	return w
+	return expanded
 }
 
 func (w *walk) run() {

@@ -32,6 +32,14 @@ func TestSimJudgeCatchesSlowRescues(t *testing.T) {
 	}
 }
 
+func TestSimChaosCatchesOverlappingTickets(t *testing.T) {
+	t.Setenv("BUOY_SEED", "1")
+	t.Setenv("BUOY_SIM", "8")
+	if out := wantCaught(t, ticketMutants()[0], "./test/walk", "TestSimChaos"); !bytes.Contains(out, []byte("had the right to write")) {
+		t.Errorf("the walks have not found two members with the right to write:\n%s", out)
+	}
+}
+
 // wantCaught runs a test of the package pkg with the changes of v, and wants it to fail. It returns the test's output.
 func wantCaught(t *testing.T, v Variant, pkg, test string) []byte {
 	t.Helper()

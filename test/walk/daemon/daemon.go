@@ -60,7 +60,7 @@ func Start(m host.Machine) (host.Daemon, error) {
 
 func convertOutside(m host.Machine) *outside.Options {
 	o := &outside.Options{
-		Network: publicNetwork{m.Outside.Network}, ReadPublicAddress: m.Outside.ReadPublicAddress,
+		Network: publicNetwork{m.Outside.Network}, ReadPublicAddress: m.Outside.ReadPublicAddress, WatchLinks: m.Outside.WatchLinks,
 		Carrying: outside.Carrying(m.Outside.Carrying), Settings: outside.Settings(m.Outside.Settings),
 	}
 	if m.Outside.Locate != nil {
@@ -120,3 +120,8 @@ func (d daemon) SetHealth(checks []host.Check, returning bool) {
 func (d daemon) SetBridge(b *host.Bridge) { d.node.SetBridge(convert[*fsm.Bridge](b)) }
 
 func (d daemon) PeerGone(id string) { d.node.PeerGone(id) }
+
+func (d daemon) StopWatching() {
+	m := d.node.Contact().Member
+	d.node.SetPolicy(cluster.Policy{Priority: m.Priority, Preempt: m.Preempt, RestartGrace: m.RestartGrace, Ports: []uint16{80}})
+}

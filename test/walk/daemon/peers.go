@@ -96,6 +96,9 @@ func (p peers) Confirm(ctx context.Context, id, address string, q fsm.LostQuery)
 }
 
 func (p peers) Forward(ctx context.Context, id, address string, r fsm.Report) error {
+	if p.machine.LosesReports() {
+		return context.DeadlineExceeded
+	}
 	_, err := ask[bool](ctx, p, id, address, func(to host.Peer) (any, error) { return true, to.Receive(ctx, convert[host.Report](r)) })
 	return err
 }

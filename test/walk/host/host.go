@@ -61,6 +61,8 @@ type Machine struct {
 	Dial    func(ctx context.Context, id, address string) (Peer, error)
 	Linked  func(id string) bool
 	Connect func(ctx context.Context, address string) error
+	// LosesReports says whether a report to the leader gets lost now.
+	LosesReports func() bool
 
 	Outside outside.Options
 	Compare func(ctx context.Context, ip netip.Addr) placement.Round
@@ -104,6 +106,8 @@ type Daemon interface {
 
 	SetHealth(checks []Check, returning bool)
 	SetBridge(b *Bridge)
+	// StopWatching reloads the configuration with `outside: false`.
+	StopWatching()
 	PeerGone(id string)
 }
 
