@@ -69,6 +69,6 @@ func (s *sites) measureAtRest(d time.Duration) {
 		return 100 * (s.usageOf(p).cpu - before[p].cpu).Seconds() / d.Seconds()
 	}
 	for _, n := range s.w.Nodes() {
-		s.Logf("%s: HAProxy %.2f %% of a core; the daemon %.2f %%, and %.0f MB at most", n.Name, share(n.HAProxy), share(n.Daemon), float64(s.usage(n).peak)/1e6)
+		s.Logf("%s: HAProxy %.2f %% of a core; the daemon %.2f %%, and %.0f MB at most", n.Name, share(n.HAProxy), share(n.Daemon), float64(s.usageOf(n.Daemon).peak)/1e6)
 	}
 }

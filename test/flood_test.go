@@ -51,9 +51,9 @@ func TestE2EFlood(t *testing.T) {
 func (s *story) storm(name string, connections int) (grown int, elections uint64) {
 	s.Helper()
 	n := s.w.Node(name)
-	before, term, began := s.usage(n), s.term(n), time.Now()
+	before, term, began := s.usageOf(n.Daemon), s.term(n), time.Now()
 	flood(s.Context(), n.Address, connections)
-	after := s.usage(n)
+	after := s.usageOf(n.Daemon)
 	grown, elections = after.peak-before.peak, s.term(n)-term
 	s.Logf("flood: %d hostile connections and %d MB of junk in %v took %.1f MB of memory, %.1f s of CPU and %d elections",
 		connections, connections*junk/1e6, time.Since(began).Round(time.Millisecond), float64(grown)/1e6, (after.cpu - before.cpu).Seconds(), elections)

@@ -21,15 +21,13 @@ import (
 // Bench says what `make bench` measures.
 type Bench struct {
 	// Trials is how often each of the main faults is tried. All other faults get a sixth of that.
-	Trials int
-	// Transfers is how many planned transfers are measured.
-	Transfers int
-	Docs      string // folder of benchmarks.md and benchmarks.svg
-	Results   string // file of all figures
-	Version   string // of buoy
-	Command   string // that repeats the run
-	Faults    []string
-	Systems   []string
+	Trials  int
+	Docs    string // folder of benchmarks.md and benchmarks.svg
+	Results string // file of all figures
+	Version string // of buoy
+	Command string // that repeats the run
+	Faults  []string
+	Systems []string
 	// Quiet and Load are how long nothing is done, and how long all cores are busy.
 	Quiet, Load time.Duration
 }
@@ -111,7 +109,7 @@ func (b Bench) validate() error {
 		}
 	}
 	for _, key := range b.Faults {
-		if !slices.ContainsFunc(benchFaults(), func(f Fault) bool { return f.Key == key }) && !slices.Contains(plannedKeys(), key) {
+		if !slices.ContainsFunc(benchFaults(), func(f Fault) bool { return f.Key == key }) {
 			return usagef("no fault %q that is measured", key)
 		}
 	}
@@ -130,9 +128,6 @@ func (l *Lab) Bench(ctx context.Context, b Bench) error {
 	defer c.close()
 	if err := c.run(ctx); err != nil {
 		return err
-	}
-	if err := l.planned(ctx, b, c.results); err != nil {
-		return fmt.Errorf("planned moves: %w", err)
 	}
 	report.Table(*c.results, l.Out)
 	return Publish(*c.results, b.Docs)

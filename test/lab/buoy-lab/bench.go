@@ -26,7 +26,6 @@ func benchCommand(f *flags) *cobra.Command {
 		},
 	}
 	c.Flags().IntVar(&b.Trials, "trials", 30, "samples of each system for the three main faults; other faults get a sixth")
-	c.Flags().IntVar(&b.Transfers, "transfers", 20, "planned transfers, back and forth")
 	c.Flags().StringVar(&b.Docs, "docs", "docs", "folder of benchmarks.md and benchmarks.svg")
 	c.Flags().StringVar(&b.Results, "results", "", "file for all figures (default: results.json in --docs)")
 	c.Flags().StringVar(&b.Version, "buoy-version", "", "what to call the daemon under test")
@@ -40,7 +39,7 @@ func benchCommand(f *flags) *cobra.Command {
 // formatBenchCommand returns the call of make that has the same flags as cmd.
 func formatBenchCommand(cmd *cobra.Command) string {
 	var args []string
-	for _, name := range []string{"trials", "transfers", "faults", "systems", "quiet", "load"} {
+	for _, name := range []string{"trials", "faults", "systems", "quiet", "load"} {
 		if flag := cmd.Flags().Lookup(name); flag.Changed {
 			args = append(args, "--"+name, strings.Trim(flag.Value.String(), "[]"))
 		}
@@ -62,19 +61,6 @@ func costsCommand(f *flags) *cobra.Command {
 	c.Flags().StringVar(&b.Docs, "docs", "docs", "folder of benchmarks.md and results.json")
 	c.Flags().StringVar(&b.Version, "buoy-version", "", "what to call the daemon under test")
 	c.Flags().DurationVar(&b.Quiet, "quiet", 20*time.Second, "how long to watch for each row")
-	return c
-}
-
-func outagesCommand(f *flags) *cobra.Command {
-	o := lab.Outages{}
-	c := &cobra.Command{
-		Use: "outages", Short: "Measure how long clients wait while the cloud is slow, with and without the bridge", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Outages(ctx, o) })
-		},
-	}
-	c.Flags().IntVar(&o.Trials, "trials", 3, "samples of each fault, system and cloud")
-	c.Flags().StringVar(&o.Version, "buoy-version", "", "what to call the daemon under test")
 	return c
 }
 

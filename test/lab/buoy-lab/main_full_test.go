@@ -74,14 +74,14 @@ func TestE2EBenchReports(t *testing.T) {
 	}
 	path := programs(t)
 	docs := t.TempDir()
-	cmd, out := command(t, path, "bench", "--trials", "2", "--transfers", "2", "--faults", "haproxy-killed,transfer", "--systems", "buoy,tuned",
+	cmd, out := command(t, path, "bench", "--trials", "2", "--faults", "haproxy-killed", "--systems", "buoy,tuned",
 		"--quiet", "0", "--docs", docs, "--results", filepath.Join(docs, "results.json"))
 	if err := cmd.Run(); err != nil {
 		t.Errorf("buoy-lab bench: %v", err)
 	}
 	t.Logf("%s", out)
 	for file, wants := range map[string][]string{
-		"benchmarks.md":  {"| HAProxy killed", "| buoy transfer, back and forth | 2 | "},
+		"benchmarks.md":  {"| HAProxy killed"},
 		"benchmarks.svg": {"keepalived well tuned"},
 		"results.json":   {`"fault": "haproxy-killed"`},
 	} {

@@ -36,7 +36,7 @@ func root() *cobra.Command {
 	c.PersistentFlags().Uint64Var(&f.seed, "seed", 0, "random seed (0: from the clock)")
 	c.PersistentFlags().StringVar(&f.keep, "keep", "lab-failures", "folder for the record of a run that fails")
 	c.AddCommand(runCommand(f), chaosCommand(f), loadCommand(f), mutantsCommand(f), outsideCommand(f), listCommand(), checkCommand())
-	c.AddCommand(benchCommand(f), costsCommand(f), outagesCommand(f), reportCommand())
+	c.AddCommand(benchCommand(f), costsCommand(f), reportCommand())
 	c.AddCommand(clientCommand(), spinCommand(), holdCommand(), floodCommand())
 	return c
 }
@@ -229,7 +229,6 @@ func outsideCommand(f *flags) *cobra.Command {
 	c.Flags().BoolVar(&o.Slow, "slow", false, "also the plays that take minutes")
 	c.Flags().BoolVar(&o.Pair, "pair", false, "play the table for two machines, or its named rows")
 	c.Flags().IntVar(&o.Trials, "trials", 3, "with --pair: samples of each row and system")
-	c.Flags().BoolVar(&o.Cost, "cost", false, "play nothing, and compare the cost at rest with the last release")
 	c.Flags().BoolVar(&o.Scale, "scale", false, "play nothing, and measure all or the named figures: "+strings.Join(public.ScaleFigures, ", "))
 	c.Flags().DurationVar(&o.Calm, "calm", 9*time.Minute, "with --scale: how long the cost of the largest site is measured")
 	c.MarkFlagsMutuallyExclusive("pair", "short", "scale")

@@ -24,7 +24,6 @@ type Outside struct {
 	Slow   bool // also play what takes minutes
 	Pair   bool // play the table for two machines
 	Trials int  // of each row of that table
-	Cost   bool // play nothing, and compare the cost at rest with the last release
 	// Scale: play nothing, and measure large sites. Plays then names the figures. The largest site must stay in one term for Calm.
 	Scale  bool
 	Calm   time.Duration
@@ -49,7 +48,7 @@ func (o Outside) Run(ctx context.Context, in *lab.Lab) error {
 		return &lab.UsageError{Text: err.Error()}
 	}
 	l := &runner{Lab: in, binary: in.Binary, atOnce: o.AtOnce}
-	if o.Cost || slices.ContainsFunc(trials, Trial.NeedsOlder) {
+	if slices.ContainsFunc(trials, Trial.NeedsOlder) {
 		l.older, err = l.BuildNewestRelease(ctx)
 		defer func() { _ = os.Remove(l.older) }()
 		if err != nil {
@@ -58,10 +57,6 @@ func (o Outside) Run(ctx context.Context, in *lab.Lab) error {
 	}
 	if o.Scale {
 		return l.MeasureScale(ctx, o.Plays, o.Calm)
-	}
-	if o.Cost {
-		l.say("five times, two sites rest side by side, and then two more, one with many connections: eight minutes")
-		return l.CompareCost(ctx)
 	}
 	trials = l.dropUnplayable(trials, o)
 	l.say("%d trials of about a minute, %d at a time", len(trials), o.AtOnce)

@@ -17,6 +17,13 @@ type Failovers struct {
 	Rows    []OutageRow // all with the same cloud
 }
 
+// OutageRow is one fault with one cloud.
+type OutageRow struct {
+	Fault   string
+	Cloud   time.Duration // until the address has moved
+	Systems [][]Trial     // in the order of Failovers.Systems
+}
+
 // Headline returns the README's table, which has only the median waits and whether the address moved.
 func (f Failovers) Headline() []byte {
 	return f.tabulate(func(trials []Trial) string {

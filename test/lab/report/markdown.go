@@ -41,14 +41,6 @@ to move the address. What the cloud then takes is not in it.
 
 {stages}
 
-## Planned moves
-
-An operator's doing, or the return of a balancer: nothing is wrong, the old holder serves
-until the cloud has moved the address, and no request need fail. A request that is under
-way at that very moment is cut with any system: a TCP connection does not follow an address.
-
-{planned}
-
 ## Moves without cause
 
 Nothing here is a reason to move the address.
@@ -86,7 +78,6 @@ func blocks(r Results) []block {
 		{"asked", askedTable(r)},
 		{"costs", costs(r)},
 		{"stages", stages(r)},
-		{"planned", planned(r)},
 		{"moves", moves(r)},
 		{"odd", odd(r)},
 		{"repeat", repeat(r)},

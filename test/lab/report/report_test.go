@@ -100,17 +100,13 @@ func sample() Results {
 		},
 		Costs:     []Cost{{"buoy", 20, 1.21, 0.7, 11, 22}, {"tuned", 20, 0.14, 0.05, 3, 9}},
 		CostsDate: time.Date(2027, 1, 2, 3, 4, 5, 0, time.UTC), CostsVersion: "v0.2.0",
-		Planned: []Planned{
-			{"buoy transfer", 4, 4, 400, 1, 0, 0, []float64{48, 55, 61, 50}},
-			{"rolling | restart", 2, 3, 900, 0, 2, 1, nil},
-		},
 	}
 }
 
 // extremes are results from which nothing can be drawn, or hardly.
 func extremes() map[string]Results {
 	empty := sample()
-	empty.Cells, empty.Quiet, empty.Planned = nil, nil, nil
+	empty.Cells, empty.Quiet = nil, nil
 	hollow := sample()
 	for i := range hollow.Cells {
 		hollow.Cells[i].Trials = nil
@@ -366,14 +362,14 @@ func TestProseSurvivesRefresh(t *testing.T) {
 
 func TestResultsThatContradictThemselvesAreRefused(t *testing.T) {
 	for name, spoil := range map[string]func(*Results){
-		"a system twice":     func(r *Results) { r.Systems[1].Key = "buoy" },
-		"a fault twice":      func(r *Results) { r.Faults[1].Key = r.Faults[0].Key },
-		"a cell twice":       func(r *Results) { r.Cells[1].System = "buoy" },
-		"an unknown fault":   func(r *Results) { r.Cells[1].Fault = "x" },
-		"an unknown system":  func(r *Results) { r.Cells[1].System = "x" },
-		"quiet, unknown":     func(r *Results) { r.Quiet[1].System = "x" },
-		"planned, no number": func(r *Results) { r.Planned[0].Asked[1] = math.NaN() },
-		"not a number":       func(r *Results) { r.Cells[1].Trials[0].Outage = at(math.NaN()) },
+		"a system twice":    func(r *Results) { r.Systems[1].Key = "buoy" },
+		"a fault twice":     func(r *Results) { r.Faults[1].Key = r.Faults[0].Key },
+		"a cell twice":      func(r *Results) { r.Cells[1].System = "buoy" },
+		"an unknown fault":  func(r *Results) { r.Cells[1].Fault = "x" },
+		"an unknown system": func(r *Results) { r.Cells[1].System = "x" },
+		"quiet, unknown":    func(r *Results) { r.Quiet[1].System = "x" },
+
+		"not a number": func(r *Results) { r.Cells[1].Trials[0].Outage = at(math.NaN()) },
 	} {
 		r := sample()
 		spoil(&r)

@@ -37,8 +37,6 @@ type Results struct {
 	// CostsDate and CostsVersion say when and with which buoy the costs were measured, which can be done without the rest.
 	CostsDate    time.Time `json:"costs_date,omitzero"`
 	CostsVersion string    `json:"costs_version,omitempty"`
-	// Planned is buoy's alone: an operator of keepalived has no such commands.
-	Planned []Planned `json:"planned"`
 }
 
 // Machine is what the run ran on. What is empty or zero is not printed.
@@ -210,13 +208,6 @@ func (r Results) check() error {
 	for _, q := range r.Quiet {
 		if !systems[q.System] {
 			return fmt.Errorf("results: %q without a fault for system %q, which is not listed", q.Condition, q.System)
-		}
-	}
-	for _, p := range r.Planned {
-		for _, v := range p.Asked {
-			if math.IsNaN(v) || math.IsInf(v, 0) {
-				return fmt.Errorf("results: planned move %q has a time that is not a number", p.What)
-			}
 		}
 	}
 	return nil
