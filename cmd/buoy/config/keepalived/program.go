@@ -127,10 +127,8 @@ func findMainProgram(argv []string) string {
 func (c *conversion) explainFlaw(indent int, p program, isCheck bool) {
 	did := "cannot start it"
 	switch {
-	case p.flaw == "":
+	case p.flaw == "", p.flaw == command.NeedsShell: // The command that follows has its shell.
 		return
-	case p.flaw == command.NeedsShell:
-		did = "gives it the rest of the line as arguments"
 	case p.flaw == command.NotInstalled:
 		did = "cannot run it, either. TODO: install it"
 	case p.flaw == unquoted && isCheck:

@@ -46,7 +46,6 @@ checks:
     weight: 20
     reverse: true
   - name: pipeline
-    # ip is run without a shell (checks.conf:31): keepalived gives it the rest of the line as arguments
     command: [/bin/sh, -c, "ip route | grep -q default"] # runs as the daemon's user (checks.conf:31)
     interval: 1s
   # TODO: unused (checks.conf:34) is tracked by no instance, so keepalived ignores it; add it if it should count

@@ -28,7 +28,6 @@ checks:
     # runs as the daemon's user (programs.conf:10)
     command: [/bin/sh, -e, /etc/keepalived/not-executable.sh]
   - name: pipe
-    # ss is run without a shell (programs.conf:14): keepalived gives it the rest of the line as arguments
     command: [/bin/sh, -c, "ss -ltn | grep ':80 '"] # runs as the daemon's user (programs.conf:14)
   - name: loose
     # /usr/bin/curl has arguments without quotation marks (programs.conf:18): keepalived runs it without them
