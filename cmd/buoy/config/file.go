@@ -214,7 +214,7 @@ func (s *section) readPriorityAndPreemption(c *Config) {
 	c.PreemptDelay = s.readDuration("preempt_delay", 0, 0, 1000*time.Second)
 	switch {
 	case c.Priority == 255 && !c.Preempt:
-		s.addWarning(s.findKeyPosition("preempt"), "", "preempt: false has no effect with priority 255: the owner always takes over (RFC 9568, section 6.1)")
+		s.addWarning(s.findKeyPosition("preempt"), "", "preempt: false has no effect with priority 255: the owner preempts (RFC 9568, section 6.1), unless it is damped after repeated faults")
 	case c.Priority == 255 && c.PreemptDelay > 0:
 		s.addWarning(s.findKeyPosition("preempt_delay"), "", "preempt_delay has no effect with priority 255: the owner takes over at once")
 	case !c.Preempt && c.PreemptDelay > 0:

@@ -228,7 +228,7 @@ func (c *conversion) writePriorityAndPreemption() {
 	ignores := "" // why keepalived ignores the settings that follow
 	switch {
 	case state.arg(1) == "MASTER" && c.readLast("priority") == nil:
-		c.writeComment(0, "state MASTER without a priority (%s) means the owner, which always takes over", c.formatPosition(state.at))
+		c.writeComment(0, "state MASTER without a priority (%s) means the owner, which preempts unless it is damped", c.formatPosition(state.at))
 		ignores = "state MASTER"
 	case state.arg(1) == "MASTER":
 		c.writeComment(0, "state MASTER (%s) does not matter, in keepalived or here: the highest priority does", c.formatPosition(state.at))
