@@ -55,7 +55,7 @@ func (p page) Timeline() *pageTimeline {
 	t := &pageTimeline{From: p.Time.Add(-p.measureTimeline()), To: p.Time}
 	for _, m := range p.Members {
 		l := t.drawFaults(faults, m)
-		l.Held = t.drawHolding(slices.Concat(p.listFirstHolders(moves, t.From), moves), m.ID)
+		l.Held = t.drawHolding(slices.Concat(p.listFirstHolders(moves, t.From), moves), p.Addresses, m.ID)
 		t.Lanes = append(t.Lanes, l)
 	}
 	return t
@@ -106,17 +106,20 @@ func (p page) measureTimeline() time.Duration {
 	return min(max(age+age/20, shortestTimeline), longestTimeline)
 }
 
-// drawHolding returns a bar for each time that member has had an address.
-func (t *pageTimeline) drawHolding(moves []view.Transition, member string) (bars []bar) {
+// drawHolding returns a bar for each time that member has had an address. No record says when an address was removed from the
+// configuration, so its last bar only marks the move.
+func (t *pageTimeline) drawHolding(moves []view.Transition, addresses []view.Address, member string) (bars []bar) {
 	for i, m := range moves {
 		if m.To != member {
 			continue
 		}
-		end := t.To
+		end, text := t.To, fmt.Sprintf("%s had %s", member, m.IP)
 		if next := slices.IndexFunc(moves[i+1:], func(later view.Transition) bool { return later.IP == m.IP }); next >= 0 {
 			end = moves[i+1+next].At
+		} else if !slices.ContainsFunc(addresses, func(a view.Address) bool { return a.IP == m.IP }) {
+			end, text = m.At, fmt.Sprintf("%s got %s, which has been removed since", member, m.IP)
 		}
-		bars = t.addBar(bars, m.At, end, fmt.Sprintf("%s had %s", member, m.IP))
+		bars = t.addBar(bars, m.At, end, text)
 	}
 	return bars
 }

@@ -49,6 +49,16 @@ func TestTimelineHasALaneForEachMember(t *testing.T) {
 	}
 }
 
+func TestTimelineOfRemovedAddress(t *testing.T) {
+	node := newPastNode()
+	removed := node.history[0]
+	removed.At, removed.IP, removed.To = minutesAgo(100), removed.IP.Next(), "lb3"
+	node.history = append([]view.Transition{removed}, node.history...)
+	if got, want := barsOn(t, node, "lb3"), "held 4.76% 1.20%"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
 // TestTimelineOfLostHolder: the bar of a holder that does not answer is covered, even before anyone has recorded the fault.
 func TestTimelineOfLostHolder(t *testing.T) {
 	node := newPastNode()
