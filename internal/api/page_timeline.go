@@ -37,6 +37,7 @@ type pageTimeline struct {
 // lane is the past of one member. Each kind of bar is drawn over the kinds before it.
 type lane struct {
 	Name                          string
+	IsFormer                      bool // it is no longer a member
 	Held, Faults, Silent, Outages []bar
 }
 
@@ -53,12 +54,32 @@ func (p page) Timeline() *pageTimeline {
 		return nil
 	}
 	t := &pageTimeline{From: p.Time.Add(-p.measureTimeline()), To: p.Time}
-	for _, m := range p.Members {
+	moves = slices.Concat(p.listFirstHolders(moves, t.From), moves)
+	for i, m := range slices.Concat(p.Members, p.listFormerMembers()) {
 		l := t.drawFaults(faults, m)
-		l.Held = t.drawHolding(slices.Concat(p.listFirstHolders(moves, t.From), moves), p.Addresses, m.ID)
-		t.Lanes = append(t.Lanes, l)
+		l.Held, l.IsFormer = t.drawHolding(moves, p.Addresses, m.ID), i >= len(p.Members)
+		if !l.IsFormer || len(l.Held)+len(l.Faults)+len(l.Silent) > 0 {
+			t.Lanes = append(t.Lanes, l)
+		}
 	}
 	return t
+}
+
+// listFormerMembers returns the members that the history names, and that have left since. Only their IDs are set.
+func (p page) listFormerMembers() (former []view.Member) {
+	var names []string
+	for _, m := range p.history.Moves {
+		names = append(names, m.To) // From may be a machine that has never been a member.
+	}
+	for _, f := range p.history.Faults {
+		names = append(names, f.Member)
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if _, isMember := p.Member(name); !isMember && name != "" {
+			former = append(former, view.Member{ID: name})
+		}
+	}
+	return former
 }
 
 // Events returns the last faults and moves, the newest first.

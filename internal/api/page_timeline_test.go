@@ -59,6 +59,19 @@ func TestTimelineOfRemovedAddress(t *testing.T) {
 	}
 }
 
+func TestTimelineOfReplacedHolder(t *testing.T) {
+	node := newPastNode()
+	first := node.history[0]
+	first.At, first.From, first.To = minutesAgo(100), "4711", "old"
+	node.history[0].From = "old"
+	node.history = append([]view.Transition{first}, node.history...)
+	for name, want := range map[string]string{"old": "held 4.76% 47.62%", "4711": ""} {
+		if got := barsOn(t, node, name); got != want {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+}
+
 // TestTimelineOfLostHolder: the bar of a holder that does not answer is covered, even before anyone has recorded the fault.
 func TestTimelineOfLostHolder(t *testing.T) {
 	node := newPastNode()
