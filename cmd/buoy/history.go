@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -67,8 +66,8 @@ func (c *historyCommand) run(cmd *cobra.Command, client *api.Local) error {
 	if err != nil {
 		return err
 	}
-	if !c.asJSON { // People see each incident once.
-		past.Faults = slices.DeleteFunc(past.Faults, func(f view.Fault) bool { return f.PartOf != nil })
+	if !c.asJSON {
+		past = past.ForPeople(time.Now())
 	}
 	events := past.Events(c.since)
 	if c.newest > 0 {

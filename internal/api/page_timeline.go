@@ -84,7 +84,7 @@ func (p page) listFormerMembers() (former []view.Member) {
 
 // Events returns the last faults and moves, the newest first.
 func (p page) Events() []view.Event {
-	events := p.history.Events(time.Time{})
+	events := p.history.ForPeople(p.Time).Events(time.Time{})
 	slices.Reverse(events)
 	return events[:min(len(events), maxEvents)]
 }

@@ -72,6 +72,21 @@ func TestTimelineOfReplacedHolder(t *testing.T) {
 	}
 }
 
+func TestStoppedServersAreOneRow(t *testing.T) {
+	fault := func(member string, from, to time.Duration, isAboutAll bool) view.Fault {
+		return view.Fault{
+			At: minutesAgo(from), Until: new(minutesAgo(to)), Member: member, Code: view.NoServer, Topic: view.TopicServers,
+			IsAboutAll: isAboutAll, Fact: fmt.Sprintf("servers of %s since %d", member, from),
+		}
+	}
+	body, _ := pageOf(t, newPastNode(
+		fault("lb3", 90, 80, false), fault("lb1", 30, 20, false), fault("lb2", 30, 20, true), fault("lb3", 30, 20, true), fault("lb4", 30, 5, false),
+	))
+	if got, want := findOnPage(body, `<p>servers of (\w+) since (\d+)`), "lb4 30, lb2 30, lb3 90"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
 // TestTimelineOfLostHolder: the bar of a holder that does not answer is covered, even before anyone has recorded the fault.
 func TestTimelineOfLostHolder(t *testing.T) {
 	node := newPastNode()

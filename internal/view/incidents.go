@@ -31,6 +31,7 @@ func MergeFaults(now time.Time, records ...[]Fault) []Fault {
 		if isBridged {
 			incident.Code = Bridged
 		}
+		incident.IsAboutAll = incident.IsAboutAll || f.IsAboutAll
 		incident.extend(f, now)
 	}
 	return incidents[max(0, len(incidents)-MaxFaults):]

@@ -82,6 +82,8 @@ type Fault struct {
 	SeenBy string `json:"seen_by,omitempty"`
 	Topic  Topic  `json:"topic,omitempty"`
 	Fact   string `json:"fact"`
+	// IsAboutAll says that all other balancers have had the same fault as Member.
+	IsAboutAll bool `json:"all_balancers,omitempty"`
 	// CauseKey is equal in records with the same cause. The records of older releases have none.
 	CauseKey string `json:"cause_key,omitempty"`
 	// PartOf is set in an entry that only repeats an outage for scripts. It is the At of the incident that has this outage.
@@ -107,7 +109,7 @@ func NewFault(f Finding, seenBy string, now time.Time) Fault {
 	}
 	return Fault{
 		At: now.UTC(), Code: f.Code, Health: f.Health, Member: f.Member, SeenBy: seenBy, Topic: f.Topic,
-		Fact: oneline.Within(f.describeCause(), maxRecordedText), CauseKey: key,
+		Fact: oneline.Within(f.describeCause(), maxRecordedText), CauseKey: key, IsAboutAll: f.IsAboutAll,
 	}
 }
 

@@ -68,7 +68,7 @@ func (m *machine) printAll() string {
 	fmt.Fprintf(&text, "\n%v$ buoy history\n", m)
 	output.History(&text, own.MovesWithCauses())
 	fmt.Fprintf(&text, "\n%v$ buoy history --faults\n", m)
-	output.Events(&text, view.Timeline{Moves: own.MovesWithCauses(), Faults: m.collectFaults()}.Events(time.Time{}))
+	output.Events(&text, view.Timeline{Moves: own.MovesWithCauses(), Faults: m.collectFaults()}.ForPeople(time.Now()).Events(time.Time{}))
 	return maskTimes(text.String())
 }
 
