@@ -82,8 +82,7 @@ func (s Status) cannotWriteFindings(m Member) []Finding {
 		f = f.AddSentence("%s could not take over if %s were lost", m.ID, s.PartnerOf(m.ID).ID)
 	}
 	if m.Report.ClaimRemedy == "" {
-		f.IsUnexplained = true
-		return []Finding{f.WithAdvice(adviceRunDoctor)}
+		return []Finding{f.withSearchAdvice(adviceRunDoctor)}
 	}
 	advice := remedy.Advice{Text: m.Report.ClaimRemedy}
 	if m.Report.ClaimCommand != "" {

@@ -88,10 +88,18 @@ func (f Finding) Advise(format string, args ...any) Finding {
 // WithAdvice returns f with a as its remedy.
 func (f Finding) WithAdvice(a remedy.Advice) Finding {
 	f.Remedy, f.ListRemedy, f.Command, f.Commands = a.Text, nil, "", a.Commands
+	f.IsUnexplained = false
 	if len(a.Commands) > 0 {
 		f.Command = a.Commands[0]
 	}
 	return f.composeText()
+}
+
+// withSearchAdvice returns f with a remedy that only says where to look for the cause.
+func (f Finding) withSearchAdvice(a remedy.Advice) Finding {
+	f = f.WithAdvice(a)
+	f.IsUnexplained = true
+	return f
 }
 
 // Advice returns the remedy of f with its commands.

@@ -8,13 +8,33 @@ import (
 
 // ShownProblems returns the Problems for people: those that no other problem hides.
 func (s Status) ShownProblems() []Finding {
-	return slices.DeleteFunc(slices.Clone(s.Problems), func(f Finding) bool { return slices.ContainsFunc(s.Problems, f.isHiddenBy) })
+	shown := slices.DeleteFunc(slices.Clone(s.Problems), func(f Finding) bool { return slices.ContainsFunc(s.Problems, f.isHiddenBy) })
+	PutCauseFirst(shown, func(f Finding) Finding { return f })
+	return shown
+}
+
+// PutCauseFirst moves the findings about a closed members' port before the first finding about elections that have no known cause.
+func PutCauseFirst[T any](all []T, findingOf func(T) Finding) {
+	symptom := slices.IndexFunc(all, func(each T) bool {
+		f := findingOf(each)
+		return f.IsUnexplained && (f.Code == NoLeader || f.Code == ManyElections)
+	})
+	if symptom < 0 {
+		return
+	}
+	rank := func(each T) int {
+		if f := findingOf(each); f.Code == PortClosed || f.Cause == causeOwnPort {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(all[symptom:], func(a, b T) int { return rank(a) - rank(b) })
 }
 
 // isHiddenBy reports whether the finding other makes this finding redundant, so that output for people omits this finding.
 func (f Finding) isHiddenBy(other Finding) bool {
 	switch {
-	case f.IsSame(other):
+	case f.IsSame(other), f.Cause == causeOwnPort && other.IsUnexplained:
 		return false
 	case other.Code == NoNetwork, f.repeatsCloudError(other):
 		return true

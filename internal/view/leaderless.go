@@ -72,7 +72,7 @@ func (s Status) silenceFindings() (found []Finding) {
 	}
 	if len(found) > 0 && s.OpenPort.Text != "" && s.FirewallIsNew {
 		fact := fmt.Sprintf("the firewall on %s may keep the other members from its port %s", s.Self, s.ownPort())
-		found = slices.Insert(found, 0, NewFinding(Unanswered, fact).Because("own firewall").WithAdvice(s.OpenPort).About(s.Self))
+		found = slices.Insert(found, 0, NewFinding(Unanswered, fact).Because(causeOwnPort).WithAdvice(s.OpenPort).About(s.Self))
 	}
 	return found
 }
@@ -88,7 +88,7 @@ func (s Status) noLeaderFinding() Finding {
 	if standby := s.PartnerOf(s.Self); s.hasOnlyLostStandby() {
 		return s.UnansweredFinding(standby.ID).withCode(NoLeader).WithDetails(standby.Silence)
 	}
-	f := NewFinding(NoLeader, "no leader has been elected yet").WithAdvice(adviceSeeLog)
+	f := NewFinding(NoLeader, "no leader has been elected yet").withSearchAdvice(adviceSeeLog)
 	if missing := s.NameVotersMissingForQuorum(); len(missing) > 0 {
 		verb := "do"
 		if len(missing) == 1 {
@@ -176,7 +176,7 @@ func (s Status) addLeaderlessOutlook(f Finding) Finding {
 func (s Status) isolatedNodeFinding() Finding {
 	o := s.Others
 	f := NewFinding(NoLeader, fmt.Sprintf("%s is isolated from its cluster, which %s leads", s.Self, o.Raft.Leader)).About(s.Self).
-		AddSentence("%s", o.Headline()).WithAdvice(adviceSeeLog)
+		AddSentence("%s", o.Headline()).withSearchAdvice(adviceSeeLog)
 	leader, _ := s.Member(o.Raft.Leader)
 	selfThere, _ := o.Member(s.Self)
 	isLeadersView := o.Raft.State == "Leader" // Only the leader knows who answers.

@@ -7,6 +7,9 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
+// causeOwnPort is the Cause of the findings that the other members do not reach the port of this node.
+const causeOwnPort Cause = "own port"
+
 // ExplainOwnSilence rewords the leader's findings that this node does not answer. This node runs and is in contact with the
 // leader, so the packets of the others do not arrive here. own is the view of this node.
 func (s *Status) ExplainOwnSilence(own Status) {
@@ -14,7 +17,8 @@ func (s *Status) ExplainOwnSilence(own Status) {
 	problems := slices.Clone(s.Problems)
 	for i, f := range problems {
 		if s.isAboutOwnSilence(f) {
-			problems[i] = NewFinding(f.Code, "the others cannot reach this machine on port "+s.ownPort()).WithAdvice(s.adviseOnOwnPort()).About(s.Self)
+			problems[i] = NewFinding(f.Code, "the others cannot reach this machine on port "+s.ownPort()).Because(causeOwnPort).
+				WithAdvice(s.adviseOnOwnPort()).About(s.Self)
 		}
 	}
 	s.setProblems(problems)

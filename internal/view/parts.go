@@ -28,7 +28,7 @@ type Parts struct {
 	// that names the subject.
 	ListStatement ListWording `json:"list_statement,omitempty"`
 	ListRemedy    ListWording `json:"list_remedy,omitempty"`
-	// IsUnexplained says that buoy knows no remedy for the Cause, so that another fault of the member may be behind it.
+	// IsUnexplained says that buoy knows no remedy for the Cause, so that another finding may name what is behind it.
 	IsUnexplained bool `json:"unexplained,omitempty"`
 }
 

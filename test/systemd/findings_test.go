@@ -148,6 +148,9 @@ func TestFindingsOfTheNetwork(t *testing.T) {
 	// One open port is enough for a leader, whose own port is then the last to be missed.
 	for _, m := range s.machines {
 		v := m.awaitStatus("the command for its firewall", func(v view.Status) bool { return firewallFinding(v).Command != "" })
+		if first := v.Notices()[0]; first.IsUnexplained {
+			t.Errorf("%s begins with a finding that has no remedy: %s", m.name, v.Notices())
+		}
 		m.applyRemedy(firewallFinding(v))
 	}
 	s.awaitGreen()

@@ -3,6 +3,8 @@ package doctor
 import (
 	"cmp"
 	"slices"
+
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // stateOrder has the states in the order in which the findings are shown.
@@ -14,4 +16,5 @@ func SortByHarm(found []Finding) {
 	slices.SortStableFunc(found, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(stateOrder[a.State], stateOrder[b.State]), cmp.Compare(a.Code.Meaning().Harm, b.Code.Meaning().Harm))
 	})
+	view.PutCauseFirst(found, func(f Finding) view.Finding { return f.inStatus })
 }
