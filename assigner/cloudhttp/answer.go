@@ -34,7 +34,7 @@ type APIError struct {
 	Scope   string // the scope that the token lacks; empty if that is not the cause, or not known
 	Reason  error  // the cause in buoy's words, perhaps with a remedy; may be nil
 
-	tokenRemedy string // the remedy if the token is the cause
+	tokenRemedy, tokenCommand string // the remedy if the token is the cause, and its command if it has one
 }
 
 // Error returns all fields in one line.
@@ -60,18 +60,28 @@ func (e *APIError) Unwrap() error { return e.Reason }
 
 // SetMissingRight sets the reason to "the token lacks" and what, with the remedy of replacing the token.
 func (e *APIError) SetMissingRight(what string) {
-	e.Reason = remedy.Add(errors.New("the token lacks "+what), "%s", e.tokenRemedy)
+	e.Reason = e.addTokenRemedy(errors.New("the token lacks " + what))
+}
+
+// addTokenRemedy returns reason with the remedy of replacing the token.
+func (e *APIError) addTokenRemedy(reason error) error {
+	advice := remedy.Advice{Text: e.tokenRemedy}
+	if e.tokenCommand != "" {
+		advice.Commands = []string{e.tokenCommand}
+	}
+	return remedy.Add(reason, "%s", advice)
 }
 
 // NewRefusalError returns the error for an answer whose status is not 2xx. Its class depends on the status alone: the texts
 // are not documented. subject is what the request was about.
 func NewRefusalError(r *http.Response, subject, code, message, request string) (*assigner.Error, *APIError) {
 	e := &APIError{
-		Status:      r.StatusCode,
-		Code:        oneline.Of(code),
-		Message:     oneline.Of(message),
-		Request:     oneline.Of(request),
-		tokenRemedy: r.Header.Get(newTokenHeader),
+		Status:       r.StatusCode,
+		Code:         oneline.Of(code),
+		Message:      oneline.Of(message),
+		Request:      oneline.Of(request),
+		tokenRemedy:  r.Header.Get(newTokenHeader),
+		tokenCommand: r.Header.Get(newTokenCommandHeader),
 	}
 	out := &assigner.Error{Class: assigner.Own, Err: e}
 	switch s := e.Status; {
@@ -81,7 +91,7 @@ func NewRefusalError(r *http.Response, subject, code, message, request string) (
 	case s == http.StatusProxyAuthRequired:
 		e.Reason = errors.New("the proxy in HTTPS_PROXY or HTTP_PROXY asks for a password")
 	case s == http.StatusUnauthorized:
-		e.Reason = remedy.Add(errors.New("the token is wrong, expired or revoked"), "%s", e.tokenRemedy)
+		e.Reason = e.addTokenRemedy(errors.New("the token is wrong, expired or revoked"))
 	case s == http.StatusForbidden:
 		e.SetMissingRight("a right")
 	case s == http.StatusNotFound:

@@ -36,6 +36,8 @@ type Options struct {
 	Logger      hclog.Logger // if nil, nothing is logged
 	Dial        Dial         // lets tests replace TCP, for the API and the metadata service
 	Lookup      Lookup       // counts only with Dial; if it is nil, Dial gets names
+	// TokenCommand, if it is set, is the command that errors name for replacing the token, instead of TokenFile.
+	TokenCommand string
 }
 
 // Cloud is the common part of the providers, which embed it. It is safe for concurrent use.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cluster/peernet"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 )
 
 // doctorCases are tested one at a time. The doctor must report each with its remedy, and nothing else.
@@ -27,6 +28,13 @@ var doctorCases = []struct {
 	{
 		"a wrong token", func(p *doctorTest) { p.write("do-token", "dop_v1_revoked\n", 0o600) },
 		"token", "the API answers 401 .* the token is wrong, expired or revoked", "write a token with the scope reserved_ip:update into .*/lb1/do-token",
+	},
+	{
+		"a wrong token after setup", func(p *doctorTest) {
+			p.write("do-token", "dop_v1_revoked\n", 0o600)
+			p.edit(`\A`, config.SetupHeader+"\n")
+		},
+		"token", "the token is wrong, expired or revoked", `test and install it: "sudo buoy setup --token-file FILE"`,
 	},
 	{
 		"a token that others can read", func(p *doctorTest) { p.write("do-token", "dop_v1_sandbox_lb1\n", 0o644) },

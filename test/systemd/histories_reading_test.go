@@ -62,7 +62,7 @@ func TestHistoryReadingOfARevokedToken(t *testing.T) {
 	s.cloud.RevokeToken("web")
 	lb2 := s.machines[1]
 	lb2.awaitProblems(view.CannotWrite, 3)
-	lb2.reads("Clients are served by "+s.holder.name, "401", "the token is wrong", "cannot write")
+	lb2.reads("Clients are served by "+s.holder.name, "401", "the token is wrong", "cannot write", "sudo buoy setup --token-file FILE")
 	if moves := c.stop(); moves > 0 {
 		t.Errorf("%d moves", moves)
 	}

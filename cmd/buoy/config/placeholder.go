@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
@@ -42,3 +43,9 @@ func rejectKeepalivedConf(data []byte) error {
 	}
 	return nil
 }
+
+// SetupHeader is the beginning of each buoy.yaml that setup writes. Installed machines have it, so it must not change.
+const SetupHeader = "# Written by buoy setup."
+
+// IsFromSetup reports whether `buoy setup` has written the configuration.
+func (c *Config) IsFromSetup() bool { return strings.HasPrefix(c.Source, SetupHeader) }

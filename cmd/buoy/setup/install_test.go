@@ -211,10 +211,10 @@ func TestFilesOfAnotherCluster(t *testing.T) {
 		status       *view.Status
 		want         bool
 	}{
-		"another secret":      {ours, configHeader, &view.Status{}, true},
-		"the same secret":     {theirs, configHeader, &view.Status{}, false},
+		"another secret":      {ours, config.SetupHeader, &view.Status{}, true},
+		"the same secret":     {theirs, config.SetupHeader, &view.Status{}, false},
 		"written by somebody": {ours, "# mine", &view.Status{}, false},
-		"no daemon runs":      {ours, configHeader, nil, false},
+		"no daemon runs":      {ours, config.SetupHeader, nil, false},
 	} {
 		s, _ := newSetup(t, Options{Join: member.API().Addr().String()})
 		m := droplet()

@@ -20,7 +20,7 @@ import (
 // them and the daemon runs.
 func (s *Setup) belongsToOtherCluster(ctx context.Context, m *machineFacts) bool {
 	text, _ := textfile.Read(s.Config, textfile.MaxConfig)
-	if s.Join == "" || m.status == nil || !strings.HasPrefix(string(text), configHeader) {
+	if s.Join == "" || m.status == nil || !strings.HasPrefix(string(text), config.SetupHeader) {
 		return false
 	}
 	data, err := textfile.Read(m.config.SecretFile, textfile.MaxSecret)
