@@ -106,6 +106,8 @@ type RelayFault struct {
 	At     netip.AddrPort `json:"at"`
 	Kind   RelayFaultKind `json:"kind"`
 	Error  string         `json:"error"`
+	// Process is the Report.Process of that balancer for which the bridge has found the fault, or 0 if that is not known.
+	Process int `json:"process,omitempty"`
 }
 
 // RelayFaultKind is the cause of a RelayFault.

@@ -21,7 +21,8 @@ func (s Status) isBridged(m Member) bool {
 }
 
 // bridgeFindings returns a warning for each balancer to which a bridge cannot relay clients, once the bridge is in use. It
-// skips a balancer whose daemon has found the cause in haproxy.cfg, because that cause has its own warning.
+// skips a balancer whose daemon has found the cause in haproxy.cfg, because that cause has its own warning. A fault from
+// before a reload of HAProxy does not count.
 func (s Status) bridgeFindings() (found []Finding) {
 	if !s.BridgeInUse() {
 		return nil
@@ -33,7 +34,10 @@ func (s Status) bridgeFindings() (found []Finding) {
 			continue
 		}
 		for _, from := range s.Members {
-			i := slices.IndexFunc(from.RelayFaults, func(f fsm.RelayFault) bool { return f.Member == target.ID })
+			i := slices.IndexFunc(from.RelayFaults, func(f fsm.RelayFault) bool {
+				wasReloaded := f.Process != 0 && target.Process != 0 && f.Process != target.Process
+				return f.Member == target.ID && !wasReloaded
+			})
 			if i >= 0 {
 				found = append(found, relayFaultFinding(from, from.RelayFaults[i]))
 				break // The other bridges most likely have the same fault.

@@ -27,8 +27,16 @@ func TestFindingsOfTheBridge(t *testing.T) {
 	if out := lb1.run("buoy doctor"); strings.Contains(out, "warning") {
 		t.Errorf("after the quick start:\n%s", out)
 	}
+	for _, m := range s.machines { // Each bridge has long failed to relay when the lines come.
+		m.awaitOutput("its bridge has tried", "journalctl --no-pager --unit buoy-bridge", "cannot relay to this port")
+	}
+	lb1.run("sleep 10")
 	s.applySetupAdvice()
-	s.awaitGreen()
+	for range 20 {
+		if v := lb1.awaitStatus("a status", func(view.Status) bool { return true }); !hasNoFinding(v) {
+			t.Fatalf("just after setup --bridge: %s", v.Notices())
+		}
+	}
 	for _, m := range s.machines {
 		m.awaitOutput("its bridge is ready", "journalctl --no-pager --unit buoy", "the bridge is ready")
 	}

@@ -25,7 +25,7 @@ func (t *targets) findFaults(now time.Time) (found []fsm.RelayFault) {
 			address := netip.AddrPortFrom(peer.address, port)
 			if p := t.results[address]; p.isFault(now) {
 				text, _ := remedy.Split(p.err)
-				found = append(found, fsm.RelayFault{Member: peer.name, At: address, Kind: classifyFault(p.err), Error: text})
+				found = append(found, fsm.RelayFault{Member: peer.name, At: address, Kind: classifyFault(p.err), Error: text, Process: peer.process})
 				break
 			}
 		}

@@ -55,6 +55,7 @@ func (s *Setup) Bridge(ctx context.Context) error {
 	if err := s.startBridge(ctx); err != nil {
 		return err
 	}
+	s.awaitRepairsNoticed(ctx, []repair{{kind: view.RepairBridgeLines}})
 	s.printText("  the bridge is enabled\n\nOnce it is enabled on all balancers, check that it can relay clients:\n\n    sudo buoy doctor")
 	return nil
 }
