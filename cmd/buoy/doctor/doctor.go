@@ -65,8 +65,8 @@ type Finding struct {
 	// IsHidden says that another finding says enough for people.
 	IsHidden bool `json:"hidden,omitempty"`
 
-	explainable bool         // the finding is about a check of HAProxy, and a change of haproxy.cfg may be its cause
-	inStatus    view.Finding // zero unless the finding comes from the status
+	explainable bool          // the finding is about a check of HAProxy, and a change of haproxy.cfg may be its cause
+	inStatus    *view.Finding // nil unless the finding comes from the status
 }
 
 // Fact returns what was found, without the Details.
@@ -115,7 +115,7 @@ func (f Finding) withCode(code view.Code, doClientsFail bool) Finding {
 // convertFinding converts a finding that `buoy status` shows too, so that both use the same words. It keeps the repair only if the
 // repair is for this machine.
 func (d *doctor) convertFinding(check string, f view.Finding) Finding {
-	found := Finding{Check: check, Found: f.Fact(), Remedy: f.Remedy, inStatus: f}.withCode(f.Code, false)
+	found := Finding{Check: check, Found: f.Fact(), Remedy: f.Remedy, inStatus: &f}.withCode(f.Code, false)
 	if details := f.ExtraDetails(); details != "" {
 		found.Found, found.Brief, found.Details = f.Fact()+" ("+details+")", f.Fact(), details
 	}
@@ -209,6 +209,12 @@ func (d *doctor) listExaminations() []examination {
 // Examine examines n. It passes the findings to each in a fixed order, and returns the status of the daemon, which is empty if the
 // daemon does not answer.
 func Examine(ctx context.Context, n Node, each func(Finding)) (view.Status, error) {
+	if err := hostcheck.CheckForCopy(ctx, n.Config, n.Path); err != nil { // Other findings would advise to start a second such member.
+		f := newProblemFromError("data", err, "")
+		f.Code = view.CopiedData
+		each(f)
+		return view.Status{}, nil
+	}
 	d := newDoctor(n)
 	if err := runExaminations(ctx, d.listExaminations(), each); err != nil {
 		return view.Status{}, err

@@ -85,12 +85,6 @@ func (d *doctor) examineDataDir(context.Context) []Finding {
 	return []Finding{newOK(check, "%s: %.1f GiB are free", dir, float64(free)/(1<<30))}
 }
 
-// hasRunBefore reports whether a daemon has ever used this data directory.
-func (d *doctor) hasRunBefore() bool {
-	files, _ := os.ReadDir(d.Config.Node.DataDir)
-	return len(files) > 0 && datadir.Check(d.Config.Node.DataDir, d.Config.Cluster, d.Config.Node.ID) == nil
-}
-
 // findNearestExisting returns path if it exists, and otherwise its nearest parent directory that exists.
 func findNearestExisting(path string) string {
 	for path != "/" {

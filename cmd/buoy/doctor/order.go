@@ -16,5 +16,5 @@ func SortByHarm(found []Finding) {
 	slices.SortStableFunc(found, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(stateOrder[a.State], stateOrder[b.State]), cmp.Compare(a.Code.Meaning().Harm, b.Code.Meaning().Harm))
 	})
-	view.PutCauseFirst(found, func(f Finding) view.Finding { return f.inStatus })
+	view.PutCauseFirst(found, func(f Finding) view.Finding { return *cmp.Or(f.inStatus, &view.Finding{}) })
 }

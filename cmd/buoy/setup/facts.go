@@ -13,6 +13,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/textfile"
@@ -44,6 +45,9 @@ func (s *Setup) gatherFacts(ctx context.Context) (*machineFacts, error) {
 	}
 	m.config, err = readConfig(s.Config)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.refuseCopy(ctx, m.config); err != nil {
 		return nil, err
 	}
 	if status, err := s.Client().Status(ctx); err == nil {
@@ -93,6 +97,15 @@ func (s *Setup) gatherFacts(ctx context.Context) (*machineFacts, error) {
 		s.printServedPorts(p)
 	}
 	return m, nil
+}
+
+// refuseCopy returns an error if this machine seems to be a copy of a member. c may be nil.
+func (s *Setup) refuseCopy(ctx context.Context, c *config.Config) error {
+	if c == nil {
+		return nil
+	}
+	defer s.printIfSlow("looking for %s at %s", c.Node.ID, c.Node.Listen)()
+	return hostcheck.CheckForCopy(ctx, c, s.Config)
 }
 
 // errNoSite means that haproxy.cfg has no frontend that serves clients.
