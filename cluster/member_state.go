@@ -34,6 +34,9 @@ func (b statusBuilder) memberState(c placement.Candidate, addresses []view.Addre
 		if !b.holdsAlone() {
 			return view.StateBackup
 		}
+		if b.leaderID != "" && !b.caughtUp {
+			return view.StateMaster // A leader has returned, and the log that is being replayed may not name the holder yet.
+		}
 	}
 	return b.stateByAddresses(id, addresses)
 }

@@ -163,6 +163,18 @@ var lostKnowledge = []history{
 			s.failf("moves: %v", moves)
 		}
 	}},
+	{"the holder of a pair stays MASTER while it replays its log", onShapes(rankedPair), func(s *site) {
+		s.lb(2).killDaemon()
+		s.lb(1).restartDaemon(time.Second)
+		s.advance(5 * time.Second)
+		s.lb(1).takeHookStates()
+		setFsyncTime(30*time.Millisecond, s.machines...)
+		s.lb(2).startDaemon()
+		s.advance(10 * time.Second)
+		if roles := s.lb(1).takeHookStates(); len(roles) > 0 {
+			s.failf("hooks: %v", roles)
+		}
+	}},
 	{"a restarted holder runs no hook for BACKUP", onShapes(threeRanked, rankedPair), func(s *site) {
 		for range 5 {
 			s.lb(1).takeHookStates()
