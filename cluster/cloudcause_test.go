@@ -16,6 +16,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/cloudhttp"
+	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -77,5 +78,14 @@ func TestCauseOfAMissingAddressNamesIt(t *testing.T) {
 	ip := netip.MustParseAddr("203.0.113.10")
 	if got := findCloudCause(fmt.Errorf("gone%.0w", assigner.ErrNoAddress), ip); got.Key != view.CauseNoAddress(ip) {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestLongErrorKeepsItsRemedyApart(t *testing.T) {
+	var self selfReport
+	fact := strings.Repeat("x", 290)
+	self.setClaimFault(remedy.Add(errors.New(fact), "get another token from the console"), netip.Addr{})
+	if _, r := self.get(); r.ClaimFact() != fact || r.ClaimRemedy != "get another token from the console" {
+		t.Errorf("fact %q, remedy %q", r.ClaimFact(), r.ClaimRemedy)
 	}
 }

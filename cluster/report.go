@@ -194,10 +194,12 @@ func (s *selfReport) setDiskFault(err error) bool {
 
 // setClaimFault says that the Claimer fails for ip with err, which may have a remedy.
 func (s *selfReport) setClaimFault(err error, ip netip.Addr) bool {
-	_, advice := remedy.SplitAdvice(err)
-	return s.storeFault(causeClaim, writeFault{
-		text: oneline.Of(err.Error()), cause: findCloudCause(err, ip), remedy: oneline.Of(advice.Text), command: cmp.Or(advice.Commands...),
-	})
+	fact, advice := remedy.SplitAdvice(err)
+	fault := writeFault{text: oneline.Of(fact), cause: findCloudCause(err, ip), remedy: oneline.Of(advice.Text), command: cmp.Or(advice.Commands...)}
+	if fault.remedy != "" {
+		fault.text += "; " + fault.remedy // Only the fact is shortened, so that Report.ClaimFact finds the whole remedy.
+	}
+	return s.storeFault(causeClaim, fault)
 }
 
 // setAwaitsAddress says that this node cannot write until it has its new public address.
