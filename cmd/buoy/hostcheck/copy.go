@@ -36,5 +36,5 @@ func CheckForCopy(ctx context.Context, c *config.Config, path string) error {
 	if node, _, identifyErr := peernet.Identify(ctx, listen.String()); identifyErr == nil && node == name {
 		return remedy.Add(fmt.Errorf("%w, where %s is running", err, name), "%s", advice)
 	}
-	return remedy.Add(err, "%s. Only if this is %s itself with a new address, correct node.listen in %s instead", advice, name, path)
+	return remedy.Add(err, "if this is %s itself with a new address, correct node.listen in %s. Otherwise, %s", name, path, advice)
 }

@@ -33,7 +33,7 @@ func TestCheckForCopy(t *testing.T) {
 		}
 	}
 	err = check("198.51.100.1:7400")
-	for _, want := range []string{"looks like a copy of lb2", "sudo mv buoy.yaml buoy.yaml.copied", "Only if this is lb2 itself"} {
+	for _, want := range []string{"looks like a copy of lb2", "sudo mv buoy.yaml buoy.yaml.copied", "; if this is lb2 itself"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q in it", err, want)
 		}
