@@ -196,6 +196,11 @@ func (h *handoverRules) isDelayed(id string, now time.Time) bool {
 	return h.backoffs[id].until.After(now)
 }
 
+// hasJustFailed reports whether the member id is delayed because it has not taken over, and not because of a dispute.
+func (h *handoverRules) hasJustFailed(id string, now time.Time) bool {
+	return h.isDelayed(id, now) && h.backoffs[id].failures > 0
+}
+
 // noteSearch notes the end of a search. found is the ID of a member that hears more balancers, or "".
 func (h *handoverRules) noteSearch(found string, now time.Time) {
 	h.search = leaderSearch{due: now.Add(searchInterval), found: found}

@@ -183,15 +183,19 @@ func (l *loop) inheritsTrial(o fsm.Order) bool {
 
 // addProbeAnswer updates c with the member's answer to the last probe. A member that holds an address counts as reachable until it
 // has had time to answer a new leader, in this term and in the lost terms before it.
+//
+// With Config.Local, that time ends early if the holder does not take over. Its address then moves anyway, and the reason must be
+// that the holder does not answer. A refusal would count as a fault even if the daemon has merely stopped.
 func (l *loop) addProbeAnswer(c *placement.Candidate, holds bool, now time.Time) {
 	p := l.lead.peers[c.Member.ID]
 	var answered time.Time
 	c.CaughtUp = holds
+	hasNotTakenOver := l.cfg.Local && l.handovers.hasJustFailed(c.Member.ID, now)
 	if p != nil && !p.answeredAt.IsZero() {
 		report := p.contact.Report
 		c.Member, c.Report, answered = p.contact.Member, &report, p.answeredAt
 		c.CaughtUp = p.contact.LastIndex+maxLag >= p.expectedIndex // Its answer cannot know of the entries since.
-	} else if holds {
+	} else if holds && !hasNotTakenOver {
 		answered = l.lead.waitsSince(c.Member.ID)
 	}
 	loss, lost := l.transport.Lost(c.Member.ID)
