@@ -68,13 +68,18 @@ func release(first, second string) func(*site) {
 	}
 }
 
-// fillMaxconn opens more connections than HAProxy takes, and sends nothing on them.
+// fillMaxconn opens more connections than HAProxy takes, and sends nothing on them. An attempt can time out before HAProxy is full,
+// because its accept queue is short. So only several timeouts in a row mean that there is no more room.
 func fillMaxconn(s *site) {
 	s.stopOldConnection()
-	for range 62 {
-		if conn, err := s.dial(requestTimeout); err == nil {
-			s.OnClose(func() { _ = conn.Close() })
+	for opened, failuresInARow := 0, 0; opened < 62 && failuresInARow < 3; {
+		conn, err := s.dial(requestTimeout)
+		if err != nil {
+			failuresInARow++
+			continue
 		}
+		s.OnClose(func() { _ = conn.Close() })
+		opened, failuresInARow = opened+1, 0
 	}
 }
 
