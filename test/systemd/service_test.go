@@ -4,14 +4,18 @@ package systemd
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 )
 
 const token = "dop_v1_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -78,7 +82,8 @@ func TestService(t *testing.T) {
 	awaitCloudHolder(t, cloud, 1)
 
 	lb1.run("systemctl kill --kill-whom=main --signal=STOP buoy")
-	awaitCloudHolder(t, cloud, 2)
+	// Either standby may get the address: lb3 has just been restarted, so it may not have probed lb2 yet.
+	awaitCloudHolder(t, cloud, 2, 3)
 	lb1.awaitOutput("the watchdog has restarted it", "journalctl --no-pager --unit buoy", "Watchdog timeout")
 	awaitCloudHolder(t, cloud, 1)
 
@@ -266,12 +271,18 @@ func (r readme) install(m *machine) string {
 	return strings.ReplaceAll(commands, "$n", m.name)
 }
 
-// awaitCloudHolder waits until the fake cloud routes the floating IP to the machine with this number.
-func awaitCloudHolder(t *testing.T, cloud *dotest.Server, number int) {
+// awaitCloudHolder waits until the fake cloud routes the floating IP to a machine with one of these numbers.
+func awaitCloudHolder(t *testing.T, cloud *dotest.Server, numbers ...int) {
 	t.Helper()
 	ctx, cancel := contextWithWaitLimit(t)
 	defer cancel()
-	if _, err := cloud.WaitHolder(ctx, floatingIP, firstDroplet+number); err != nil {
+	err := sandbox.Poll(ctx, fmt.Sprint("the address is on a machine of ", numbers), func(context.Context) error {
+		if holder := cloud.Holder(floatingIP); !slices.Contains(numbers, holder-firstDroplet) {
+			return fmt.Errorf("it is on droplet %d", holder)
+		}
+		return nil
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 }
