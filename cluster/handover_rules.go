@@ -196,8 +196,8 @@ func (h *handoverRules) isDelayed(id string, now time.Time) bool {
 	return h.backoffs[id].until.After(now)
 }
 
-// hasJustFailed reports whether the member id is delayed because it has not taken over, and not because of a dispute.
-func (h *handoverRules) hasJustFailed(id string, now time.Time) bool {
+// hasFailedToTakeOver reports whether the member id is delayed because it has not taken over, and not because of a dispute.
+func (h *handoverRules) hasFailedToTakeOver(id string, now time.Time) bool {
 	return h.isDelayed(id, now) && h.backoffs[id].failures > 0
 }
 

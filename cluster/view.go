@@ -190,7 +190,7 @@ func (l *loop) addProbeAnswer(c *placement.Candidate, holds bool, now time.Time)
 	p := l.lead.peers[c.Member.ID]
 	var answered time.Time
 	c.CaughtUp = holds
-	hasNotTakenOver := l.cfg.Local && l.handovers.hasJustFailed(c.Member.ID, now)
+	hasNotTakenOver := l.cfg.Local && l.handovers.hasFailedToTakeOver(c.Member.ID, now)
 	if p != nil && !p.answeredAt.IsZero() {
 		report := p.contact.Report
 		c.Member, c.Report, answered = p.contact.Member, &report, p.answeredAt
