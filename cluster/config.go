@@ -64,8 +64,8 @@ type Claimer interface {
 }
 
 // Config configures a Node. Every node needs Dir, Transport and Member.Address. A balancer also needs Claimer, FloatingIPs and
-// Member.Instance, unless it has neither of the first two: it then only takes part in elections, and logs a warning. The other
-// fields may be left out.
+// Member.Instance. If one of those three is missing, the node still opens and takes part in elections, and logs a warning that
+// names the field. The other fields may be left out.
 type Config struct {
 	// Cluster is the name of the cluster, which must be the same on all members. It may be empty on all of them.
 	Cluster string
@@ -147,8 +147,8 @@ func (c *Config) applyDefaults() {
 		c.Member.ID = cmp.Or(c.Member.ID, c.Dir.ServerID())
 		c.Member.Name = cmp.Or(c.Member.Name, c.Dir.Name)
 	}
-	if c.Member.Role != fsm.RoleWitness && c.onlyElects() {
-		c.Logger.Warn("this node will never claim an address: its Config has neither Claimer nor FloatingIPs")
+	if c.Member.Role != fsm.RoleWitness {
+		c.warnOfMissingFields()
 	}
 	if c.Member.Role == "" && c.onlyElects() {
 		c.Member.Role = fsm.RoleWitness
@@ -163,6 +163,23 @@ func (c *Config) applyDefaults() {
 // onlyElects reports whether the node takes part in elections without managing any address.
 func (c *Config) onlyElects() bool { return c.Claimer == nil && len(c.FloatingIPs) == 0 }
 
+// warnOfMissingFields logs a warning for each field that a balancer needs and that c lacks.
+func (c *Config) warnOfMissingFields() {
+	warn := func(field, consequence, advice string) {
+		c.Logger.Warn(consequence, "error", newMissingFieldError(field, advice))
+	}
+	const neverClaims = "this node will never claim an address"
+	if c.Claimer == nil {
+		warn("Claimer", neverClaims, "use assigner.New, or set Member.Role to fsm.RoleWitness")
+	}
+	if len(c.FloatingIPs) == 0 {
+		warn("FloatingIPs", neverClaims, "list the addresses to manage, or set Member.Role to fsm.RoleWitness")
+	}
+	if c.Member.Instance == "" && !c.onlyElects() {
+		warn("Member.Instance", "this node must become the leader to get an address, so failovers take longer", "set it to the result of the provider's Self")
+	}
+}
+
 // validate returns an error that names the first field with which the node could not work. Call applyDefaults first.
 func (c *Config) validate() error {
 	switch {
@@ -176,18 +193,8 @@ func (c *Config) validate() error {
 		return errNoPeers
 	case c.Outside != nil && c.Outside.Settings.Enabled && c.Outside.Network == nil:
 		return newMissingFieldError("Outside.Network", "use outside.OpenLinux, or leave Outside nil")
-	case c.Member.Role == fsm.RoleWitness:
-		return nil // Only a balancer needs the remaining fields.
-	case c.Member.Role != fsm.RoleBalancer:
+	case c.Member.Role != fsm.RoleBalancer && c.Member.Role != fsm.RoleWitness:
 		return fmt.Errorf("cluster.Config.Member.Role is %q: use fsm.RoleBalancer or fsm.RoleWitness", c.Member.Role)
-	case c.onlyElects():
-		return nil
-	case c.Claimer == nil:
-		return newMissingFieldError("Claimer", "use assigner.New, or set Member.Role to fsm.RoleWitness")
-	case len(c.FloatingIPs) == 0:
-		return newMissingFieldError("FloatingIPs", "list the addresses to manage, or set Member.Role to fsm.RoleWitness")
-	case c.Member.Instance == "":
-		return newMissingFieldError("Member.Instance", "set it to the result of the provider's Self")
 	}
 	return nil
 }

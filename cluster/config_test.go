@@ -3,7 +3,9 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -38,10 +40,7 @@ func TestOpenNamesAMissingField(t *testing.T) {
 		"Dir":             func(c *Config) { *c = Config{} },
 		"Transport":       func(c *Config) { c.Transport = nil },
 		"Member.Address":  func(c *Config) { c.Member.Address = "" },
-		"Member.Instance": func(c *Config) { c.Member.Instance = "" },
 		"Member.Role":     func(c *Config) { c.Member.Role = "master" },
-		"Claimer":         func(c *Config) { c.Claimer = nil },
-		"FloatingIPs":     func(c *Config) { c.FloatingIPs = nil },
 		"Peers":           func(c *Config) { c.Seeds = []string{"10.0.0.2:7400"} },
 		"Outside.Network": func(c *Config) { c.Outside = &outside.Options{Settings: outside.Settings{Enabled: true}} },
 	} {
@@ -139,6 +138,74 @@ func TestConfigWithoutAddressesOnlyElects(t *testing.T) {
 			if s.Raft.Leader != "lb1" || s.Members[0].Role != want || !strings.Contains(log.String(), "Claimer") {
 				t.Errorf("the status is %+v, and the log:\n%s", s, log)
 			}
+		})
+	}
+}
+
+func TestBalancerWithAMissingFieldElectsAndWarns(t *testing.T) {
+	for field, omit := range map[string]func(*Config){
+		"":                func(*Config) {},
+		"Member.Instance": func(c *Config) { c.Member.Instance = "" },
+		"Claimer":         func(c *Config) { c.Claimer = nil },
+		"FloatingIPs":     func(c *Config) { c.FloatingIPs = nil },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg, log := newSmallestConfig(), new(testutil.Buffer)
+			cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: log, Level: hclog.Warn})
+			omit(&cfg)
+			node := runAlone(t, cfg)
+			if err := node.Members.Init(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			if s := node.Status(); s.Raft.Leader != "lb1" {
+				t.Errorf("without %s, the status is %+v", field, s)
+			}
+			var named []string
+			for _, match := range regexp.MustCompile(`Config\.(\S+)`).FindAllStringSubmatch(log.String(), -1) {
+				named = append(named, match[1])
+			}
+			if strings.Join(named, " ") != field {
+				t.Errorf("without %q, the warnings name %q:\n%s", field, named, log)
+			}
+		})
+	}
+}
+
+func TestBalancersWithoutInstanceFailOver(t *testing.T) {
+	for name, prepare := range map[string]func(*world){
+		"cloud":  func(*world) {},
+		"layer2": func(w *world) { w.local, w.segment = true, newSegment(w) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withEmptyWorld(t, func(t *testing.T, w *world) {
+				prepare(w)
+				wantMove := func(want string, cause func()) {
+					t.Helper()
+					earlierWrites := len(w.cloud.writes())
+					cause()
+					time.Sleep(40 * time.Second) // That includes a verification.
+					holder := w.cloud.holder()
+					if w.segment != nil {
+						holder = w.segment.server(testIP)
+					}
+					if holder != want {
+						t.Fatalf("%q has the address, want %s: %+v", holder, want, w.cloud.writes())
+					}
+					for _, write := range w.cloud.writes()[earlierWrites:] {
+						if write.to != want {
+							t.Errorf("on its way to %s, the address was pointed at %s", want, write.to)
+						}
+					}
+				}
+				for i, priority := range []int{150, 100, 50} {
+					w.addNode(fmt.Sprint("lb", i+1), priority, func(n *testNode) { n.omitsInstance = true })
+				}
+				wantMove("lb1", func() { w.formCluster("lb1", "lb2", "lb3") })
+				wantMove("lb2", w.nodes["lb1"].failHAProxyCheck)
+				wantMove("lb1", w.nodes["lb1"].passHAProxyCheck)
+				wantMove("lb2", w.nodes["lb1"].killDaemon)
+			})
 		})
 	}
 }

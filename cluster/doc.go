@@ -41,7 +41,8 @@
 //
 // # What an embedder must supply
 //
-// [Open] returns an error that names a missing field, unless [Config] has a default for that field. A typical node sets these:
+// [Open] returns an error that names a missing field, unless [Config] has a default for that field. For a field that only a
+// balancer needs, it logs a warning instead. A typical node sets these:
 //
 //   - Cluster and Dir: the cluster's name, and the data directory from datadir.Open.
 //   - Member.Address and, on a balancer, Member.Instance, which is the result of the provider's Self.
