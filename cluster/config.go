@@ -73,7 +73,8 @@ type Config struct {
 	// lowest. Role defaults to a balancer, or to a witness if both Claimer and FloatingIPs are left out too.
 	Member fsm.Member
 	Dir    *datadir.Dir
-	// Timing must be the same on all members. Heartbeat defaults to 300 ms, Election to Heartbeat, and Lease to half of Heartbeat.
+	// Timing should be the same on all members, and must be with Local. Heartbeat defaults to 300 ms, Election to Heartbeat, and
+	// Lease to half of Heartbeat.
 	Timing Timing
 	// Transport makes the raft transport: peernet.Transport, or one in memory.
 	Transport func(raft.ServerAddressProvider) peernet.RaftTransport

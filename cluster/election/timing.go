@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Timing holds raft's three timers. Lease <= Heartbeat <= Election always holds, and the timers must be the same on every
+// Timing holds raft's three timers. Lease <= Heartbeat <= Election always holds, and the timers should be the same on every
 // member.
 type Timing struct {
 	Heartbeat, Election, Lease time.Duration

@@ -102,7 +102,7 @@ var doctorCases = []struct {
 	},
 	{
 		"another timing", func(p *doctorTest) { p.edit("timing: wan", "timing: lan") },
-		"member lb2", "timing differs: 1s/1s/500ms there, 300ms/300ms/150ms here", "set the same timing",
+		"member lb2", "timing differs: 1s/1s/500ms there, 300ms/300ms/150ms here", "set the same timing .* Use this line: timing: wan",
 	},
 	{"other floating IPs", func(p *doctorTest) {
 		_ = p.cluster.Cloud.AddReservedIP(netip.MustParseAddr("203.0.113.20"), "nyc3", 0)

@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/buoy-lb/buoy/cluster/election"
 	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // minimal is the shortest configuration. Tests append lines to it or replace one.
@@ -389,5 +391,21 @@ func TestLoadChecksTheFileItself(t *testing.T) {
 	}
 	if _, err := Load(filepath.Join(dir, "none.yaml")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%v does not wrap fs.ErrNotExist", err)
+	}
+}
+
+// The line that a warning or a refusal names must give a node exactly the timers of the other members.
+func TestAdvisedTimingLines(t *testing.T) {
+	for _, line := range []string{
+		"timing: lan", "timing: wan", strings.TrimSpace(NewClusterTiming), "timing: {heartbeat: 150ms}", "timing: {heartbeat: 500ms, election: 1.5s}",
+		"timing: {heartbeat: 1s, lease: 400ms}", "timing: {heartbeat: 149ms, election: 200ms, lease: 60ms, allow_unsafe: true}",
+	} {
+		c, err := Parse("buoy.yaml", []byte(minimal+line+"\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if advised := view.FormatTimingLine(election.Timing(c.Timing).String()); advised != line {
+			t.Errorf("for %q, buoy advises %q", line, advised)
+		}
 	}
 }

@@ -1,0 +1,81 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The timers that buoy.yaml can select by name, in the form of fsm.Member.Timing. A file without the key `timing` has lanTiming.
+const (
+	lanTiming = "300ms/300ms/150ms"
+	wanTiming = "1s/1s/500ms"
+)
+
+// minSafeHeartbeat is the shortest heartbeat that buoy.yaml accepts without `allow_unsafe`.
+const minSafeHeartbeat = 150 * time.Millisecond
+
+// ChooseTiming returns the timers on which members with these timings should agree: those that most of them have, and in a tie
+// those with the longer heartbeat. Members with the default timers do not count, because their files probably just lack the key.
+func ChooseTiming(timings []string) string {
+	members := map[string]int{}
+	for _, timing := range timings {
+		if timing != lanTiming && timing != "" {
+			members[timing]++
+		}
+	}
+	return slices.MaxFunc(append([]string{lanTiming}, timings...), func(a, b string) int {
+		heartbeatA, _, _ := parseTiming(a)
+		heartbeatB, _, _ := parseTiming(b)
+		return cmp.Or(cmp.Compare(members[a], members[b]), cmp.Compare(heartbeatA, heartbeatB), cmp.Compare(a, b))
+	})
+}
+
+// FormatTimingLine returns the line of buoy.yaml that gives a member this fsm.Member.Timing.
+func FormatTimingLine(timing string) string {
+	switch timing {
+	case lanTiming:
+		return "timing: lan"
+	case wanTiming:
+		return "timing: wan"
+	}
+	heartbeat, election, lease := parseTiming(timing)
+	keys := fmt.Sprint("heartbeat: ", heartbeat)
+	if election != heartbeat {
+		keys += fmt.Sprint(", election: ", election)
+	}
+	if lease != heartbeat/2 {
+		keys += fmt.Sprint(", lease: ", lease)
+	}
+	if heartbeat < minSafeHeartbeat {
+		keys += ", allow_unsafe: true"
+	}
+	return "timing: {" + keys + "}"
+}
+
+// parseTiming splits an fsm.Member.Timing into its timers. A timer that it cannot read is 0.
+func parseTiming(timing string) (heartbeat, election, lease time.Duration) {
+	var timers [3]time.Duration
+	for i, text := range strings.SplitN(timing, "/", len(timers)) {
+		timers[i], _ = time.ParseDuration(text)
+	}
+	return timers[0], timers[1], timers[2]
+}
+
+// findTimingModel returns the timers that all members should have, and the name of a member that has them.
+func (s Status) findTimingModel() (name, timing string) {
+	if !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Timing != s.Node.Timing }) {
+		return s.Self, s.Node.Timing // This is the usual case, and each step of the loop asks.
+	}
+	var timings []string
+	for _, m := range s.Members {
+		timings = append(timings, m.Timing)
+	}
+	timing = ChooseTiming(timings)
+	if i := slices.Index(timings, timing); i >= 0 {
+		name = s.Members[i].ID
+	}
+	return name, timing
+}
