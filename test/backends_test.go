@@ -217,14 +217,13 @@ func TestE2EBackendsBesideThePreviousRelease(t *testing.T) {
 func TestE2EOutdatedReleaseIsNamed(t *testing.T) {
 	t.Parallel() // it mostly waits
 	older := filepath.Join(t.TempDir(), "buoy")
-	const outdated = "53f69bba" // the last release of generation 0
-	if err := releases.Build(t.Context(), "..", outdated, older); err != nil {
+	if err := releases.Build(t.Context(), "..", releases.Outdated, older); err != nil {
 		t.Fatal(err)
 	}
 	s := newSites(t, []int{110, 105, 100}, "")
 	s.w.Node("lb1").Binary = older // It leads, so lb2 must find that out by itself.
 	s.step("form a cluster", 2*stepTimeout, formCluster, "lb1")
-	s.awaitHealth(view.HealthWarning, "lb1 runs buoy "+outdated[:7]+", which is too old", "one release at a time")
+	s.awaitHealth(view.HealthWarning, "lb1 runs buoy "+releases.Outdated[:7]+", which is too old", "one release at a time")
 }
 
 // manyBackends returns 2,000 backends with ten servers each.

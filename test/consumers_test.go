@@ -24,6 +24,7 @@ var scriptsFor = map[string][]string{
 	"a58a723a": {"nagios", "status", "moves", "first-cause", "outage-entries"},
 	"3d78780b": {"nagios", "status", "moves", "served-by", "outage-spans", "both-flags"},
 	"6b61ff2a": {"nagios", "status", "moves", "first-cause", "outage-entries", "served-by", "outage-spans"},
+	"b4dc09c3": {"nagios", "status", "moves", "first-cause", "outage-entries", "served-by", "outage-spans", "both-flags"},
 }
 
 // conclusions holds what each script prints in one situation. A script that it does not name is not run there.

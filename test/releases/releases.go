@@ -13,15 +13,18 @@ import (
 )
 
 // Newest is the release that users run, and the only one that may share a cluster with this build.
-const Newest = "6b61ff2a"
+const Newest = "b4dc09c3"
 
-// Recent has the releases whose exported Go names must keep working, the oldest first. .ci/apidiff reads this line and the
-// one of Newest.
-var Recent = []string{"a58a723a", "3d78780b", Newest}
+// Outdated is the last release of generation 0, which is too old to share a cluster with this build.
+const Outdated = "53f69bba"
+
+// Recent has the releases whose exported Go names must keep working, the oldest first. .ci/apidiff and .ci/compile read this
+// line and those of the constants.
+var Recent = []string{"a58a723a", "3d78780b", "6b61ff2a", Newest}
 
 // All has the commit of each release, the oldest first. Tests fail until a new entry has its data directory in
 // cluster/datadir/testdata.
-var All = append([]string{"8c10a5d", "384fc80", "9ea1f52", "18e01466", "53f69bba"}, Recent...)
+var All = append([]string{"8c10a5d", "384fc80", "9ea1f52", "18e01466", Outdated}, Recent...)
 
 // ErrNoHistory is returned where git does not have a release, as in a shallow clone.
 var ErrNoHistory = errors.New("the release is not in this repository's history")

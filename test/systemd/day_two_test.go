@@ -253,7 +253,7 @@ func (d *dayTwo) upgrade() {
 	if d.holder != holder {
 		d.t.Errorf("the upgrade has moved the address to %s", d.holder.name)
 	}
-	if status := holder.run("buoy status --json"); strings.Contains(status, releases.Newest) {
+	if status := holder.run("buoy status --json"); strings.Contains(status, `"version": "`+releases.Newest[:7]) {
 		d.t.Errorf("a member still runs the previous release:\n%s", status)
 	}
 }

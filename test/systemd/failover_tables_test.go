@@ -129,8 +129,8 @@ func TestFiguresOfPauses(t *testing.T) {
 	publish(t, "docs/benchmarks.md", "pauses", figures.Markdown())
 }
 
-// TestFiguresOfCostAtRest wants the daemons that `buoy setup` installs to use less processor time than those of the previous
-// release, whose setup wrote no timing. It only logs its figures.
+// TestFiguresOfCostAtRest wants the daemons that `buoy setup` installs to use no more processor time than those of the previous
+// release. It only logs its figures.
 func TestFiguresOfCostAtRest(t *testing.T) {
 	beginFailoverFigures(t)
 	s := installFailoverSystems(newScene(t))
@@ -148,10 +148,10 @@ func TestFiguresOfCostAtRest(t *testing.T) {
 		m.copyToHome(deb)
 		m.run("systemctl stop buoy; apt install -y --allow-downgrades -o Dpkg::Options::=--force-confold ./released.deb")
 	}
-	previous := measure("lan")
+	previous := measure("plain")
 	t.Logf("in a minute, three daemons and bridges use %v; those of %s use %v", now, releases.Newest, previous)
-	if now >= previous {
-		t.Error("that is not less")
+	if now > previous+previous/10 { // Two measurements of the same build differ by some percent.
+		t.Error("that is more")
 	}
 }
 
