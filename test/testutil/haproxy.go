@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -31,6 +32,30 @@ func HAProxyPath(t testing.TB) string {
 	return ""
 }
 
+// quickStart is the section global with a line that keeps HAProxy from reading all root certificates of the system for its own HTTP
+// client. That would take most of the time of each start, reload and `haproxy -c`.
+const quickStart = "global\n  httpclient.ssl.verify none\n"
+
+var (
+	askForQuickStart sync.Once
+	knowsQuickStart  bool // HAProxy before 2.6 does not.
+)
+
+// WithQuickStart returns a haproxy.cfg with one more line at the beginning of its section global, which makes HAProxy start faster.
+func WithQuickStart(t testing.TB, config string) string {
+	t.Helper()
+	program := HAProxyPath(t)
+	askForQuickStart.Do(func() {
+		check := exec.CommandContext(t.Context(), program, "-c", "-f", "/dev/stdin")
+		check.Stdin = strings.NewReader(quickStart + "frontend www\n  bind 127.0.0.1:80\n")
+		knowsQuickStart = check.Run() == nil
+	})
+	if !knowsQuickStart {
+		return config
+	}
+	return strings.Replace(config, "global\n", quickStart, 1)
+}
+
 // StartHAProxy starts HAProxy with a stats socket of this level and the sections in config, and waits until it serves. It
 // runs until the test ends.
 func StartHAProxy(t testing.TB, level, config string) HAProxy {
@@ -41,7 +66,8 @@ func StartHAProxy(t testing.TB, level, config string) HAProxy {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	file, socket := filepath.Join(dir, "haproxy.cfg"), filepath.Join(dir, "sock")
-	if err := os.WriteFile(file, []byte("global\n stats socket "+socket+" level "+level+"\n"+config), 0o600); err != nil {
+	config = WithQuickStart(t, "global\n stats socket "+socket+" level "+level+"\n"+config)
+	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), HAProxyPath(t), "-db", "-f", file)

@@ -102,7 +102,7 @@ frontend www
 )
 
 func (f *fakeMachine) expand(text string) string {
-	return strings.NewReplacer("DIR", f.dir, "PORT", fmt.Sprint(f.port)).Replace(text)
+	return strings.NewReplacer("DIR", f.dir, "PORT", fmt.Sprint(f.port)).Replace(testutil.WithQuickStart(f.t, text))
 }
 
 func (f *fakeMachine) path(name string) string { return filepath.Join(f.dir, name) }
