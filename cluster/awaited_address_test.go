@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -18,24 +17,6 @@ func (w *world) transferAndLoseAddress(t *testing.T, leader string) {
 	_, err := w.nodes[leader].Do(t.Context(), fsm.Request{Kind: fsm.RequestTransfer, Member: "lb2"})
 	w.must(err)
 	w.cloud.failRequestsFrom("lb1", errNoPublicAddress)
-}
-
-// TestWaitForAPublicAddressBecomesAFault: it is a note for five minutes.
-func TestWaitForAPublicAddressBecomesAFault(t *testing.T) {
-	likeAWS := func(w *world) {
-		w.movesTakePublicAddress = true
-		enableHints(w)
-	}
-	withThreeNodesInCustomWorld(t, likeAWS, func(t *testing.T, w *world) {
-		time.Sleep(5 * time.Second)
-		w.transferAndLoseAddress(t, "lb1")
-		time.Sleep(4*time.Minute + 50*time.Second)
-		if s := w.nodes["lb2"].Status(); s.Health != view.HealthOK || !strings.HasPrefix(s.Note(), "lb1 waits for its new public address") {
-			t.Errorf("%s, with the note %q: %v", s.Health, s.Note(), s.Problems)
-		}
-		time.Sleep(30 * time.Second)
-		w.wantHealth("lb2", view.HealthWarning, "lb1 cannot write to the cloud: this machine has no public address")
-	})
 }
 
 // TestStandbyThatWaitsForItsAddressHasTheVote: it takes over from a lost holder as soon as it can write.

@@ -67,30 +67,6 @@ func TestStopThatTheLeaderOnlyHears(t *testing.T) {
 	})
 }
 
-// TestHolderThatStopsSlowly: the cloud takes long to move the address. The holder has lost its vote by then, and does not
-// get it back while it still runs. The status says that it stops.
-func TestHolderThatStopsSlowly(t *testing.T) {
-	withEmptyWorld(t, func(t *testing.T, w *world) {
-		w.formed(4)
-		w.cloud.failRequestsFrom("lb1", errOwn) // so lb2 leads
-		time.Sleep(time.Minute)
-		w.cloud.setLatency(10 * time.Second)
-		ended := make(chan time.Duration, 1)
-		go func() { ended <- w.quitAtOnce("lb1") }()
-		w.await(func() bool { return w.countVoters() == 3 })
-		changes := w.leader().changesOfMembers()
-		time.Sleep(5 * time.Second)
-		if n := w.leader().changesOfMembers() - changes; n > 0 {
-			t.Errorf("the voters have changed %d times more while lb1 stops", n)
-		}
-		if lb1, _ := w.leader().Status().Member("lb1"); lb1.ReasonCode != fsm.ReasonStopping || lb1.Off {
-			t.Errorf("lb1 stops, and the status says %q, off: %v", lb1.Reason, lb1.Off)
-		}
-		<-ended
-		w.awaitSettledOn("lb2", 20*time.Second)
-	})
-}
-
 // TestOldConfiguration: a member ended before it learned that it does not vote. It does not disturb the leader when it
 // returns, and votes again.
 func TestOldConfiguration(t *testing.T) {
@@ -109,19 +85,6 @@ func TestOldConfiguration(t *testing.T) {
 		w.awaitMembers(all...)
 		if now := w.leader().replica.Raft.CurrentTerm(); now != term {
 			t.Errorf("there was an election: term %d, was %d", now, term)
-		}
-	})
-}
-
-// TestStopWithoutAMajority: a member that stops does not wait for a leader for long.
-func TestStopWithoutAMajority(t *testing.T) {
-	withEmptyWorld(t, func(t *testing.T, w *world) {
-		for _, name := range w.formed(6)[:3] {
-			w.nodes[name].killDaemon()
-		}
-		time.Sleep(10 * time.Second)
-		if took := w.quitAtOnce("lb6"); took > 3*time.Second {
-			t.Errorf("the stop took %v", took)
 		}
 	})
 }

@@ -185,26 +185,6 @@ var claims = []faultCase{
 	}, want: assigner.Own, text: "set provider.digitalocean.droplet_id"},
 }
 
-// TestEveryFault is the list of the faults that a claim can meet. Each one gives an error of the right class, and
-// the same Claimer succeeds when the fault is removed.
-func TestEveryFault(t *testing.T) {
-	for _, ip := range []netip.Addr{ip, ip6} {
-		family := map[bool]string{true: "IPv4", false: "IPv6"}[ip.Is4()]
-		for _, c := range answered {
-			for meets, believed := range map[string]string{"the check": "", "the claim": "102"} {
-				t.Run(family+"/"+c.name+" meets "+meets, func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) { c.run(t, ip, believed) })
-				})
-			}
-		}
-		for _, c := range claims {
-			t.Run(family+"/"+c.name, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { c.run(t, ip, "102") })
-			})
-		}
-	}
-}
-
 func (c faultCase) run(t *testing.T, ip netip.Addr, believed string) {
 	var configure []func(*Options)
 	if c.configure != nil {

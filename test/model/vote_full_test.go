@@ -2,7 +2,9 @@
 
 package model
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestSimVotes(t *testing.T) {
 	for name, c := range map[string]voteModel{
@@ -14,4 +16,8 @@ func TestSimVotes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { requireSafeVotes(t, c) })
 	}
+}
+
+func TestVotePassesThereAndBack(t *testing.T) {
+	requireSafeVotes(t, voteModel{maxTerm: 3, maxLog: 7, delays: true})
 }

@@ -14,10 +14,6 @@ func requireSafeVotes(t *testing.T, c voteModel) {
 	t.Logf("%d states", states)
 }
 
-func TestVotePassesThereAndBack(t *testing.T) {
-	requireSafeVotes(t, voteModel{maxTerm: 3, maxLog: 7, delays: true})
-}
-
 func TestVoteMutants(t *testing.T) {
 	for name, tc := range map[string]struct {
 		model voteModel

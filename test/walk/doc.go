@@ -15,7 +15,7 @@
 //
 // To run one history, or one walk:
 //
-//	go test ./test/walk -run TestHistories/a_ban_at_the_holder
+//	go test -tags full ./test/walk -run TestHistories/a_ban_at_the_holder
 //	BUOY_SEED=7 BUOY_SIM=1 go test -tags full ./test/walk -run TestSimAllRules
 //
 // BUOY_SIM is the number of seeds. Raft's timers are not seeded, so a failure may need several runs to recur. BUOY_TEST_LOG=debug

@@ -36,11 +36,15 @@ func allHistories() []history {
 	return slices.Concat(lostKnowledge, guards, waits, repeatedFaults, transfers, orders, controls)
 }
 
-// TestHistories plays each history on its first shape, which keeps the quick suite quick.
+// playedHistories are the histories that TestHistories plays. The quick suite has only the ordinary failovers, and the build
+// tag "full" adds all others.
+var playedHistories = controls
+
+// TestHistories plays each history on its first shape.
 func TestHistories(t *testing.T) { playHistories(t, func(all []shape) []shape { return all[:1] }) }
 
 func playHistories(t *testing.T, choose func([]shape) []shape) {
-	for _, h := range slices.Concat(allHistories(), recoveries, witnessRecoveries, slowDisks, poorMachines, clientPaths) {
+	for _, h := range playedHistories {
 		t.Run(h.name, func(t *testing.T) {
 			t.Parallel()
 			for _, s := range choose(h.shapes) {

@@ -14,6 +14,10 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
+func init() {
+	playedHistories = slices.Concat(allHistories(), recoveries, witnessRecoveries, slowDisks, poorMachines, clientPaths)
+}
+
 // TestSimHistories plays the histories on the shapes that TestHistories leaves out.
 func TestSimHistories(t *testing.T) { playHistories(t, func(all []shape) []shape { return all[1:] }) }
 
