@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
 
 // machine is a folder that stands for the files of a balancer. 203.0.113.10 is on its lo, and 203.0.113.11 no longer.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
 
 const foreignClient = `

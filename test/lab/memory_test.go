@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/buoy-lb/buoy/internal/proc"
+	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
 
 // Two processes of one program each have memory of their own, but share the program's pages, as daemon and bridge do.

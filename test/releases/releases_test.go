@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
 
 func TestBuildNeedsAHistory(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
 
 // TestAwaitBridge: a fault waits for a bridge that can be expected to serve, and for no other one.

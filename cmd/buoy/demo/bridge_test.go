@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
 
 func TestSkippedBridgeIsExplained(t *testing.T) {

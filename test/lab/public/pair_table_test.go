@@ -3,6 +3,8 @@ package public
 import (
 	"testing"
 	"time"
+
+	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
 
 func TestLimitsOfAPair(t *testing.T) {

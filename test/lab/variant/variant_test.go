@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
 
 const root = "../../.."
