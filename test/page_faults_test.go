@@ -51,6 +51,23 @@ func stopServing(server *httptest.Server) {
 	server.Close()
 }
 
+// equalsFreshPage is true if the open page shows the same as the document fresh. Otherwise it says where they begin to differ.
+// It sorts the attributes, because their order on the open page depends on what an element has shown before.
+const equalsFreshPage = `{
+	const [shown, wanted] = [document, fresh].map((d) => {
+		const main = d.querySelector('main').cloneNode(true)
+		for (const element of main.querySelectorAll('*')) {
+			for (const name of element.getAttributeNames().sort()) {
+				element.setAttributeNode(element.removeAttributeNode(element.getAttributeNode(name)))
+			}
+		}
+		return main.innerHTML.replace(/[\dm]+s ago/, '')
+	})
+	const at = shown.split('').findIndex((letter, i) => letter !== wanted[i])
+	const around = (html) => html.slice(Math.max(at - 200, 0), at + 200)
+	shown === wanted || 'it has ' + around(shown) + '\ninstead of ' + around(wanted)
+}`
+
 // TestE2EStatusPageFaults: one open page goes through each fault. It shows what a page that is loaded anew would show, and
 // it fits a phone.
 //
@@ -66,7 +83,7 @@ func TestE2EStatusPageFaults(t *testing.T) {
 			live.awaitTrue(fmt.Sprintf("document.querySelector('dd').textContent.includes('%s %s.')", provider, name))
 			live.eval(`window.fresh = null
 				fetch(location.href).then((r) => r.text()).then((html) => fresh = new DOMParser().parseFromString(html, 'text/html'))`)
-			live.awaitTrue(`[document, fresh].map((d) => d.querySelector('main').innerHTML.replace(/\d+s ago/, '')).reduce((a, b) => a === b)`)
+			live.awaitTrue(equalsFreshPage)
 			live.resize(360)
 			live.awaitTrue("[document.documentElement, ...document.querySelectorAll('section')].every((e) => e.scrollWidth <= e.clientWidth)")
 			takePictures(live, provider+" "+name)
