@@ -40,7 +40,7 @@ const reaperScript = `PATH=$PATH:/usr/bin:/bin
 
 // lifeline is the other end of the reaper's file 3. The kernel closes it when this process ends, and the variable keeps the garbage
 // collector from closing it earlier.
-var lifeline *os.File
+var lifeline *os.File //nolint:unused // It only has to exist.
 
 // startReaper starts the reaper, and marks this process. It does nothing in a process that has a mark already, such as a test
 // binary that runs itself again.
