@@ -58,7 +58,7 @@ func newSite(ctx context.Context, t *testing.T, binary string, formed bool) *sit
 	if formed {
 		check(w.Form(ctx))
 		check(sandboxtest.WaitState(ctx, w, "lb1", view.StateMaster))
-		check(sandbox.Poll(ctx, "all to be fit", s.allFit))
+		check(sandboxtest.Poll(ctx, "all to be fit", s.allFit))
 	}
 	return s
 }

@@ -157,7 +157,7 @@ func loseQuorum(ctx context.Context, s *story) error {
 	if err := s.w.MoveAddressAway(); err != nil {
 		return err
 	}
-	err := sandbox.Poll(ctx, "lb2 to see that nobody leads", func(ctx context.Context) error {
+	err := sandboxtest.Poll(ctx, "lb2 to see that nobody leads", func(ctx context.Context) error {
 		status, err := s.w.Node("lb2").Status(ctx)
 		if err == nil && status.Raft.Leader != "" {
 			err = fmt.Errorf("leader %s", status.Raft.Leader)

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 )
 
 // TestE2EKills ends a daemon with kill -9 at a random instant of a change of the members, and orders the
@@ -114,7 +114,7 @@ func (k *kills) survives(ctx context.Context, c change) error {
 	began := time.Now()
 	acknowledged, err := k.interrupt(ctx, c, o)
 	if err == nil && !acknowledged {
-		err = sandbox.Poll(ctx, "the change, ordered again", o.give)
+		err = sandboxtest.Poll(ctx, "the change, ordered again", o.give)
 	}
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func (k *kills) survives(ctx context.Context, c change) error {
 			return err
 		}
 	}
-	err = sandbox.Poll(ctx, "one cluster that serves", k.united)
+	err = sandboxtest.Poll(ctx, "one cluster that serves", k.united)
 	k.Logf("  all is well after %v", time.Since(began).Round(time.Millisecond))
 	return err
 }
@@ -221,10 +221,10 @@ func (k *kills) gather(ctx context.Context) error {
 		if slices.Contains(k.members, n.Name) {
 			continue
 		}
-		if err := sandbox.Poll(ctx, n.Name+" to join", k.command(n.Name, "", "join", k.w.Node(k.members[0]).Address)); err != nil {
+		if err := sandboxtest.Poll(ctx, n.Name+" to join", k.command(n.Name, "", "join", k.w.Node(k.members[0]).Address)); err != nil {
 			return err
 		}
 		k.members = k.with(n.Name)
 	}
-	return sandbox.Poll(ctx, "one cluster of all", k.united)
+	return sandboxtest.Poll(ctx, "one cluster of all", k.united)
 }

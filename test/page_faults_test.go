@@ -73,6 +73,7 @@ const equalsFreshPage = `{
 //
 // If BUOY_PAGE_PICTURES names a folder, the test writes a picture of each fault there.
 func TestE2EStatusPageFaults(t *testing.T) {
+	t.Parallel() // It mostly waits.
 	shown, server := servePage(t, viewtest.Faults(time.Now(), "hetzner")["healthy"])
 	b := newBrowser(t)
 	live := b.open(server.URL, true)
@@ -115,6 +116,7 @@ func takePictures(p *tab, name string) {
 // TestE2EStatusPageCopy: a click copies a command, also where the browser offers no clipboard API. An open fold, a selection
 // and the button's feedback stay while other findings appear above them.
 func TestE2EStatusPageCopy(t *testing.T) {
+	t.Parallel() // It mostly waits.
 	b := newBrowser(t)
 	for host, command := range map[string]string{"127.0.0.1": "sudo systemctl start haproxy", remoteHost: "sudo firewall-cmd --add-port=7400/tcp && echo <done>"} {
 		s := viewtest.Faults(time.Now(), "hetzner")["healthy"]
@@ -147,6 +149,7 @@ func TestE2EStatusPageCopy(t *testing.T) {
 
 // TestE2EStatusPageKeepsDurationsOpen: the fold of a move stays open, and stays with its move, while newer moves appear above it.
 func TestE2EStatusPageKeepsDurationsOpen(t *testing.T) {
+	t.Parallel() // It mostly waits.
 	s := viewtest.Faults(time.Now(), "hetzner")["healthy"]
 	shown, server := servePage(t, s)
 	p := newBrowser(t).open(server.URL, true)

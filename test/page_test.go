@@ -24,6 +24,7 @@ const maxPage = 60 << 10
 //
 // With BUOY_SCREENSHOTS set it takes the pictures for the documentation (make screenshots).
 func TestE2EStatusPage(t *testing.T) {
+	t.Parallel() // It mostly waits.
 	screenshots := os.Getenv("BUOY_SCREENSHOTS") != ""
 	s := &story{T: t, w: newWorld(t, testutil.ReleaseBuoy(t), []int{110, 105, 100}, true)}
 	s.step("form a cluster", 2*stepTimeout, formCluster, "lb1")

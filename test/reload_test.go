@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 )
 
 // TestE2EReload: a running cluster takes other priorities over, and the holder other checks of a real
@@ -43,7 +44,7 @@ func TestE2EReload(t *testing.T) {
 				return err
 			}
 		}
-		return sandbox.Poll(ctx, "the last check to count", func(ctx context.Context) error {
+		return sandboxtest.Poll(ctx, "the last check to count", func(ctx context.Context) error {
 			status, err := lb2.Status(ctx)
 			if m, _ := status.Member("lb2"); err == nil && (len(m.Checks) != 1 || m.Checks[0].Name != "edge") {
 				err = fmt.Errorf("checks: %v", m.Checks)
@@ -76,7 +77,7 @@ func editConfig(n *sandbox.Node, old, text string) error {
 
 // reloaded waits until the daemon has reloaded so often.
 func reloaded(ctx context.Context, n *sandbox.Node, times int) error {
-	return sandbox.Poll(ctx, "a reload of "+n.Name, func(ctx context.Context) error {
+	return sandboxtest.Poll(ctx, "a reload of "+n.Name, func(ctx context.Context) error {
 		log, err := os.ReadFile(n.LogFile())
 		if err != nil {
 			return err

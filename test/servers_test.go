@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -54,7 +55,7 @@ func (s *story) reloadHAProxy(name, pattern, replacement string) {
 
 // checkSays waits until the status shows this output for the check of the node name.
 func (s *story) checkSays(ctx context.Context, name, output string) error {
-	return sandbox.Poll(ctx, output, func(ctx context.Context) error {
+	return sandboxtest.Poll(ctx, output, func(ctx context.Context) error {
 		status, err := s.w.Node(name).Status(ctx)
 		if err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -38,7 +39,7 @@ func (s *story) shared(name string, do func(context.Context, *story) error, one,
 		if _, err := s.w.Cloud.WaitHolder(ctx, second, s.w.Node(other).Droplet); err != nil {
 			return fmt.Errorf("%s is not on %s: %w", second, other, err)
 		}
-		return sandbox.Poll(ctx, other+" to know", func(ctx context.Context) error {
+		return sandboxtest.Poll(ctx, other+" to know", func(ctx context.Context) error {
 			status, err := s.w.Node(other).Status(ctx)
 			if err != nil {
 				return err
@@ -55,6 +56,7 @@ func (s *story) shared(name string, do func(context.Context, *story) error, one,
 // TestE2ESpread: two addresses, three balancers of different rank. Whichever fails, one that has none takes over,
 // and nobody has two while another has none.
 func TestE2ESpread(t *testing.T) {
+	t.Parallel() // It mostly waits.
 	s := newStory(t, []int{110, 105, 100}, true)
 	s.spread()
 	s.shared("form a cluster", formCluster, "lb1", "lb2")
@@ -80,7 +82,7 @@ func TestE2ESpread(t *testing.T) {
 		return s.w.Node("lb2").StartDaemon(ctx)
 	}, "lb1", "lb3")
 	s.shared("transfer one address", func(ctx context.Context, s *story) error {
-		return sandbox.Poll(ctx, "the leader to know that lb2 is back", func(ctx context.Context) error {
+		return sandboxtest.Poll(ctx, "the leader to know that lb2 is back", func(ctx context.Context) error {
 			out, err := s.w.Node("lb1").Buoy(ctx, "transfer", "lb2", "--ip", second.String())
 			if err != nil {
 				return fmt.Errorf("%w: %s", err, out)
@@ -97,6 +99,7 @@ func TestE2ESpread(t *testing.T) {
 // TestE2ETransferOfOneAddress: a transfer of one of two addresses moves that one alone, and the other stays where it is
 // afterwards, although spread would place it elsewhere.
 func TestE2ETransferOfOneAddress(t *testing.T) {
+	t.Parallel() // It mostly waits.
 	s := newStory(t, []int{110, 105, 100}, true)
 	s.spread()
 	s.shared("form a cluster", formCluster, "lb1", "lb2")
@@ -106,7 +109,7 @@ func TestE2ETransferOfOneAddress(t *testing.T) {
 		return err
 	}, "lb3", "lb2")
 	s.shared("let the leader check both again", func(ctx context.Context, s *story) error {
-		return sandbox.Poll(ctx, "the next check", func(ctx context.Context) error {
+		return sandboxtest.Poll(ctx, "the next check", func(ctx context.Context) error {
 			status, err := s.w.Node("lb1").Status(ctx)
 			for _, a := range status.Addresses {
 				if a.VerifiedAt == nil || a.VerifiedAt.Before(began.Add(2*sandbox.VerifyInterval)) {

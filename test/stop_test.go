@@ -19,6 +19,7 @@ import (
 // TestE2EStop asks daemons to end where that is hard: with a cloud that hangs, and without anybody to
 // hand over to. Between, it looks for secrets in what they have let out.
 func TestE2EStop(t *testing.T) {
+	t.Parallel() // It mostly waits.
 	s := newStory(t, []int{150, 100, 50}, true)
 	for _, n := range s.w.Nodes() {
 		tempt(t, n)

@@ -116,7 +116,7 @@ func (s *story) stepWithMove(name string, timeout time.Duration, do func(context
 		if err := do(ctx, s); err != nil {
 			return err
 		}
-		return sandbox.Poll(ctx, "the move to be on record", func(ctx context.Context) error {
+		return sandboxtest.Poll(ctx, "the move to be on record", func(ctx context.Context) error {
 			status, err := s.w.Node(want.to).Status(ctx)
 			if err != nil {
 				return err
@@ -143,7 +143,7 @@ func (m expectedMove) matches(got view.Transition) error {
 
 // awaitLeader waits until the named member reports that it is the Raft leader.
 func (s *story) awaitLeader(ctx context.Context, name string) error {
-	return sandbox.Poll(ctx, name+" to lead", func(ctx context.Context) error {
+	return sandboxtest.Poll(ctx, name+" to lead", func(ctx context.Context) error {
 		status, err := s.w.Node(name).Status(ctx)
 		if err == nil && status.Raft.Leader != name {
 			err = fmt.Errorf("leader %q", status.Raft.Leader)
@@ -187,7 +187,7 @@ func (s *story) stepWithoutPreemption(name string, do func(context.Context, *sto
 func (s *story) awaitVerifications(ctx context.Context, standby, holder string, count int) error {
 	var last time.Time
 	seen := -1
-	return sandbox.Poll(ctx, holder+" to look again", func(ctx context.Context) error {
+	return sandboxtest.Poll(ctx, holder+" to look again", func(ctx context.Context) error {
 		status, err := s.w.Node(holder).Status(ctx)
 		if err != nil {
 			return err

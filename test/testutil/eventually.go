@@ -10,11 +10,11 @@ import (
 // enough for a busy machine.
 const Patience = 2 * time.Minute
 
-// Eventually pauses for as long as the last check took, within these limits. So a cheap check notices a change at once, and a
-// check that starts a program leaves time for the others.
+// Eventually pauses for as long as the last check took, or for a fifth of its wait so far, within these limits. So a cheap check
+// notices an early change at once, and a long wait leaves the processor to the others.
 const (
 	shortestPause = 2 * time.Millisecond
-	longestPause  = 100 * time.Millisecond
+	longestPause  = 300 * time.Millisecond
 )
 
 // Test is the part of testing.TB that Eventually needs.
@@ -36,6 +36,7 @@ func Eventually[C Condition](t Test, what string, condition C) {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
 	var seen error
+	waitsSince := time.Now()
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := check(ctx, condition)
@@ -45,7 +46,7 @@ func Eventually[C Condition](t Test, what string, condition C) {
 		if seen == nil || ctx.Err() == nil { // A check that the deadline has interrupted says less than the one before it.
 			seen = err
 		}
-		time.Sleep(min(max(time.Since(began), shortestPause), longestPause))
+		time.Sleep(min(max(time.Since(began), time.Since(waitsSince)/5, shortestPause), longestPause))
 	}
 	t.Fatalf("waited %v for: %s\nlast seen: %v", Patience, what, seen)
 }
