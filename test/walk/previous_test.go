@@ -113,6 +113,7 @@ func runWithPrevious(t *testing.T) {
 	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-timeout=0", "-tags=full", "-overlay", overlay}
 	cmd := exec.CommandContext(t.Context(), "go", append(args, "-run", pattern, ".")...)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Logf("the tests with both releases:\n%s", out)
+		t.Error(err)
 	}
 }
