@@ -22,7 +22,7 @@ jobs:
       fail-fast: false
       matrix:
         # All parts but aws, which needs micromamba. vulncheck runs below, with the Go that builds the packages.
-        part: [docker, apidiff, reproducible, fuzz, systemd, migration, recipes, histories, lab, outside, mutants]
+        part: [docker, race, sim, apidiff, reproducible, fuzz, systemd, migration, recipes, histories, lab, outside, mutants]
     steps:
       - uses: actions/checkout@v6
         with:

@@ -1,0 +1,32 @@
+# Each night: all simulations with new seeds, and the simulated clusters with the race detector. The gate runs only a few fixed
+# seeds. To repeat a run, use the command in its log.
+name: seeds
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  simulate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # The walks build the previous release from the history.
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false # The tests run as root, whose caches this action does not save.
+      - name: Let root use the clone
+        run: sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Draw a seed, and simulate
+        run: |
+          seed=$(shuf --input-range 1000-1000000000 --head-count 1)
+          echo "make check-release ARGS='sim race' SEED=$seed" | tee -a "$GITHUB_STEP_SUMMARY"
+          sudo env "PATH=$PATH" make check-release ARGS='sim race' SEED="$seed"
