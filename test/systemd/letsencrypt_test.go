@@ -47,9 +47,7 @@ func TestLetsEncrypt(t *testing.T) {
 		lb1.run("systemctl stop haproxy")
 		s.awaitAddressAt("lb2", "lb3")
 	})
-	if history := lb1.run("buoy history --json"); !strings.Contains(history, `"bridge": 5`) {
-		t.Errorf("the bridge has not served until the move:\n%s", history)
-	}
+	lb1.awaitOutput("the bridge has served until the move", "buoy history --json", `"bridge": 5`)
 	lb1.run("certbot renew --force-renewal --no-random-sleep-on-renew")
 	lb1.run("if systemctl is-active haproxy; then exit 1; fi; systemctl start haproxy")
 	s.awaitGreen()
