@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 	"testing"
@@ -168,6 +169,40 @@ func TestFaultThatFollowsTheAddress(t *testing.T) {
 		if n := len(w.cloud.writes()) - before; n > 10 {
 			t.Errorf("the address moved %d times in 90 s", n)
 		}
+		w.cloud.checkWrites(t)
+	})
+}
+
+// TestElectionsMoveNothing: the healthy holder loses leadership 12 times, and the address stays.
+func TestElectionsMoveNothing(t *testing.T) {
+	withEmptyWorld(t, func(t *testing.T, w *world) {
+		for _, name := range []string{"lb1", "lb2", "lb3"} {
+			w.addNode(name, 100, nil)
+		}
+		w.formCluster("lb1", "lb2", "lb3")
+		w.awaitSettledOn("lb1", 10*time.Second)
+		time.Sleep(2 * tickInterval)
+		writes := len(w.cloud.writes())
+		for i := range 12 {
+			w.nodes[[]string{"lb2", "lb3"}[i%2]].campaign()
+			w.awaitSettledOn("lb1", 5*time.Second)
+			w.wantNoWritesFor(10 * time.Second)
+		}
+		if n := len(w.cloud.writes()); n != writes {
+			t.Errorf("%d writes for elections that changed nothing", n-writes)
+		}
+	})
+}
+
+func TestRequestedTransferSticks(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *world) {
+		if to, err := w.nodes["lb1"].Transfer(context.Background(), "lb3", netip.Addr{}); err != nil || to != "lb3" {
+			t.Fatalf("transfer: %q, %v", to, err)
+		}
+		w.awaitSettledOn("lb3", time.Second)
+		w.wantNoWritesFor(2 * time.Minute)
+		w.nodes["lb3"].stopDaemon()
+		w.awaitSettledOn("lb1", 5*time.Second)
 		w.cloud.checkWrites(t)
 	})
 }

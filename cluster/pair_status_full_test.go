@@ -30,3 +30,19 @@ func TestPairIsHealthyWhileTheVotePasses(t *testing.T) {
 		}
 	})
 }
+
+func TestHolderAlertsWhenTheStandbyIsLost(t *testing.T) {
+	withPair(t, func(t *testing.T, w *world, s *pairSite) {
+		s.loseMachine("lb2")
+		time.Sleep(time.Minute)
+		w.wantEvents("lb1", "unreachable began lb2 lb2 does not answer. No member could take over from lb1")
+		w.wantHealth("lb1", view.HealthWarning, "lb2 has the vote, and does not answer")
+		if !w.nodes["lb1"].Status().Master() {
+			t.Error("/master fails on the holder")
+		}
+		s.startMachine("lb2")
+		time.Sleep(10 * time.Second)
+		w.wantEvents("lb1", "unreachable over lb2 …")
+		w.wantNoFindingsFor(tickInterval)
+	})
+}

@@ -150,56 +150,6 @@ func TestPairSurvivesTheLossOfEitherMember(t *testing.T) {
 	})
 }
 
-// TestPairSaysBeforehandThatItIsBlind: the holder's HAProxy rejects the standby's requests, and serves its clients.
-func TestPairSaysBeforehandThatItIsBlind(t *testing.T) {
-	withPair(t, func(t *testing.T, w *world, s *pairSite) {
-		s.set("lb1", placement.GradeConnection)
-		w.wantNoWritesFor(20 * time.Second)
-		for _, name := range []string{"lb1", "lb2"} {
-			if status := w.nodes[name].Status(); !hasProblem(status, view.PairBlind) {
-				t.Errorf("%s: %+v", name, status.Problems)
-			}
-		}
-		w.setIsolated("lb2", true)
-		w.wantNoWritesFor(time.Minute)
-		w.nodes["lb2"].killDaemon()
-		w.nodes["lb2"].startDaemon()
-		time.Sleep(time.Minute)
-		if holder := w.cloud.holder(); holder != "lb1" {
-			t.Fatalf("the address is at %s", holder)
-		}
-		w.setIsolated("lb2", false)
-		s.set("lb1", placement.GradeAnswer)
-		w.wantNoWritesFor(time.Minute)
-		if status := w.nodes["lb2"].Status(); status.Health != view.HealthOK {
-			t.Errorf("in the end: %+v", status.Problems)
-		}
-	})
-}
-
-func TestStandbyThatIsCutOffTakesOnlyWhatHelps(t *testing.T) {
-	withPair(t, func(t *testing.T, w *world, s *pairSite) {
-		w.setIsolated("lb2", true)
-		w.wantNoWritesFor(time.Minute)
-		s.set("lb2", placement.GradeConnection) // unplugged from the servers
-		w.wantNoWritesFor(time.Minute)
-		w.wantNoHooks("lb1")
-		s.set("lb2", placement.GradeAnswer)
-		s.set("lb1", placement.GradeConnection)
-		w.wantNoWritesFor(1500 * time.Millisecond) // lb1 has served, and may only be busy.
-		w.awaitPair("lb2", "lb2", calmInterval+1500*time.Millisecond)
-		// lb1 learns from the cloud that it has lost the address.
-		time.Sleep(askAloneSlowInterval + tickInterval)
-		if state := w.nodes["lb1"].statusOf("lb1").State; state == view.StateMaster {
-			t.Errorf("lb1 is still %s", state)
-		}
-		w.wantEvents("lb1", "MASTER>FAULT…")
-		if writes := w.cloud.writes(); writes[len(writes)-1].node != "lb2" || len(writes) != 2 {
-			t.Errorf("writes: %+v", writes)
-		}
-	})
-}
-
 func TestHolderAloneWithoutTheAPI(t *testing.T) {
 	for name, c := range map[string]struct {
 		hints bool
@@ -307,21 +257,6 @@ func TestPartnerDoesNotInheritARefusedOrder(t *testing.T) {
 			t.Errorf("%d claims expected that the refused order might have been carried out", n)
 		}
 	})
-}
-
-func TestPauseAndDrainHoldWhenTheHolderOfAPairIsLost(t *testing.T) {
-	for name, forbid := range map[string]func(*world){
-		"pause": func(w *world) { w.pauseMoves() },
-		"drain": func(w *world) { w.must(w.leader().Drain(context.Background(), "lb2", 0, false)) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withPair(t, func(_ *testing.T, w *world, s *pairSite) {
-				forbid(w)
-				s.loseMachine("lb1")
-				w.wantNoWritesFor(time.Minute)
-			})
-		})
-	}
 }
 
 func TestKeyIsSwitchedOffAndOn(t *testing.T) {

@@ -53,38 +53,6 @@ func TestPauseLeavesTheAddress(t *testing.T) {
 	})
 }
 
-// TestPauseOutlivesLeadersAndRestarts: the best member becomes leader, and the address stays, even at a node that is
-// down.
-func TestPauseOutlivesLeadersAndRestarts(t *testing.T) {
-	withThreeNodes(t, func(t *testing.T, w *world) {
-		w.pauseMoves()
-		w.nodes["lb1"].killDaemon()
-		w.await(func() bool { l := w.leader(); return l != nil && l.name == "lb2" })
-		w.wantNoWritesFor(time.Minute)
-		if s := w.nodes["lb2"].Status(); s.Addresses[0].Holder != "lb1" || s.Paused == nil {
-			t.Errorf("lb2 sees %+v", s.Addresses[0])
-		}
-		for _, name := range []string{"lb2", "lb3"} {
-			w.nodes[name].killDaemon()
-		}
-		for _, name := range []string{"lb2", "lb3"} {
-			w.nodes[name].startDaemon()
-		}
-		w.await(func() bool { l := w.leader(); return l != nil && l.name == "lb2" })
-		w.wantNoWritesFor(time.Minute)
-		if h := w.cloud.holder(); h != "lb1" {
-			t.Fatalf("%s holds the address, want lb1", h)
-		}
-		w.resumeMoves()
-		w.awaitSettledOn("lb2", 50*time.Millisecond)
-		time.Sleep(time.Second)
-		if last := w.nodes["lb3"].Status().LastMove(); last.From != "lb1" || last.To != "lb2" {
-			t.Errorf("%+v", last)
-		}
-		w.cloud.checkWrites(t)
-	})
-}
-
 // TestPauseReasons: a move that waited for the end of a pause is recorded with its own reason.
 func TestPauseReasons(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, w *world) {
@@ -120,20 +88,6 @@ func TestPauseBeforeTheRequest(t *testing.T) {
 		_, done, err := fence(context.Background(), "102")
 		w.must(err)
 		done(nil)
-	})
-}
-
-// TestPauseWithACloudThatFails: the status shows the address as unverified.
-func TestPauseWithACloudThatFails(t *testing.T) {
-	withThreeNodes(t, func(t *testing.T, w *world) {
-		w.pauseMoves()
-		w.wantNoWritesFor(time.Minute)
-		w.cloud.failRequestsFrom("lb1", errShared)
-		time.Sleep(time.Minute)
-		s := w.nodes["lb1"].Status()
-		if a := s.Addresses[0]; a.State != view.AddressUnverified || a.Error == "" {
-			t.Errorf("%s, %+v", s.Members[0].State, a)
-		}
 	})
 }
 

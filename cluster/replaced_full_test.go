@@ -48,3 +48,17 @@ func TestChangingPublicAddressesCauseNoSecondMove(t *testing.T) {
 		}
 	})
 }
+
+// TestTargetThatIsNoLongerProbedStaysTheTarget: the cloud is slow, so the probes of lb2 end before the order is accepted.
+func TestTargetThatIsNoLongerProbedStaysTheTarget(t *testing.T) {
+	threeInReplacingCloud(t, testAPI, func(t *testing.T, w *world, c *replacingCloud) {
+		before := len(w.cloud.writes())
+		w.cloud.setLatency(4 * time.Second)
+		c.setShut("lb1", true)
+		w.awaitSettledOn("lb2", onQuietSite+5*time.Second)
+		w.wantNoWritesFor(20 * time.Second)
+		if writes := w.cloud.writes()[before:]; len(writes) != 1 {
+			t.Errorf("writes: %+v", writes)
+		}
+	})
+}

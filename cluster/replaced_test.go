@@ -185,20 +185,6 @@ func staysWithout(t *testing.T, w *world, d time.Duration, codes ...view.Code) {
 	}
 }
 
-// TestTargetThatIsNoLongerProbedStaysTheTarget: the cloud is slow, so the probes of lb2 end before the order is accepted.
-func TestTargetThatIsNoLongerProbedStaysTheTarget(t *testing.T) {
-	threeInReplacingCloud(t, testAPI, func(t *testing.T, w *world, c *replacingCloud) {
-		before := len(w.cloud.writes())
-		w.cloud.setLatency(4 * time.Second)
-		c.setShut("lb1", true)
-		w.awaitSettledOn("lb2", onQuietSite+5*time.Second)
-		w.wantNoWritesFor(20 * time.Second)
-		if writes := w.cloud.writes()[before:]; len(writes) != 1 {
-			t.Errorf("writes: %+v", writes)
-		}
-	})
-}
-
 // TestTargetIsNotBlamedForALostConnection: the leader's requests get no connection for a moment, and its self-test then passes.
 func TestTargetIsNotBlamedForALostConnection(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, w *world) {

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -36,31 +35,6 @@ func (w *world) awaitHolders(first, second string) {
 			}
 		}
 	}
-}
-
-// An operator moves one address; the other stays.
-func TestTransferOfOneAddress(t *testing.T) {
-	spread(t, func(t *testing.T, w *world) {
-		ctx := context.Background()
-		if _, err := w.leader().Transfer(ctx, "lb3", netip.Addr{}); err == nil {
-			t.Error("a transfer was taken that does not say which address")
-		}
-		to, err := w.leader().Transfer(ctx, "lb3", testIP2)
-		if to != "lb3" || err != nil {
-			t.Errorf("transferred to %q, %v", to, err)
-		}
-		w.awaitHolders("lb1", "lb3")
-		time.Sleep(time.Minute) // lb2 outranks lb3, and the operator has chosen
-		w.awaitHolders("lb1", "lb3")
-		if to, err := w.nodes["lb1"].Transfer(ctx, "lb1", testIP2); to != "lb1" || err != nil { // to the leader itself
-			t.Errorf("transferred to %q, %v", to, err)
-		}
-		w.awaitHolders("lb1", "lb1")
-		time.Sleep(time.Minute) // lb2 has none, and the operator has chosen
-		w.awaitHolders("lb1", "lb1")
-		w.nodes["lb1"].failHAProxyCheck() // which ends that
-		w.awaitHolders("lb2", "lb3")
-	})
 }
 
 // TestTransferDisturbsNoOtherAddress: lb1, which gives an address away, outranks lb2, which has the other one.

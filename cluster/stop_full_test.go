@@ -135,3 +135,41 @@ func TestStopEndsInTime(t *testing.T) {
 		w.cloud.setLatency(0)
 	})
 }
+
+// TestSlowRestartMovesNothing: a daemon that is being restarted ends slowly, and its port stays open meanwhile. If its
+// machine dies then, the address moves as soon as after any other end of the daemon.
+func TestSlowRestartMovesNothing(t *testing.T) {
+	for name, tc := range map[string]struct {
+		leader string
+		dies   bool // after three seconds
+	}{
+		"the holder leads": {"lb1", false}, "another member leads": {"lb2", false}, "the machine dies": {"lb1", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withThreeCustomNodes(t, setRestartGrace, func(t *testing.T, w *world) {
+				lb1 := w.nodes["lb1"]
+				if tc.leader != "lb1" {
+					w.nodes[tc.leader].campaign()
+				}
+				w.rtt.Store(int64(time.Millisecond))
+				writes := len(w.cloud.writes())
+				lb1.lingers.Store(true)
+				lb1.end(lb1.restarting)
+				if tc.dies {
+					time.Sleep(3 * time.Second)
+					w.setIsolated("lb1", true)
+					w.awaitSettledOn("lb2", probeAnswerLifetime+2*tickInterval)
+					return
+				}
+				time.Sleep(5 * time.Second)
+				lb1.lingers.Store(false)
+				time.Sleep(3 * time.Second)
+				lb1.startDaemon()
+				w.awaitSettledOn("lb1", 10*time.Second)
+				if n := len(w.cloud.writes()) - writes; n > 0 {
+					t.Errorf("%d orders: %+v", n, w.leader().Status().History)
+				}
+			})
+		})
+	}
+}

@@ -13,7 +13,7 @@
 //	TestSimFalseEvidence             does the address stay if a harmless symptom recurs on every holder?
 //	TestSimBesideThePreviousRelease  histories and walks with members of the previous release
 //
-// To run one history, or one walk:
+// The quick suite has only a few histories; all else needs the build tag "full". To run one history, or one walk:
 //
 //	go test -tags full ./test/walk -run TestHistories/a_ban_at_the_holder
 //	BUOY_SEED=7 BUOY_SIM=1 go test -tags full ./test/walk -run TestSimAllRules

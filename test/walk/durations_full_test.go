@@ -33,3 +33,21 @@ func TestTotalCoversTheWholeMove(t *testing.T) {
 		})
 	}
 }
+
+// TestTotalLeavesOutAMoveThatWasGivenUp lets the holder recover while the cloud refuses. Its next fault is a new move.
+func TestTotalLeavesOutAMoveThatWasGivenUp(t *testing.T) {
+	for _, sh := range onShapes(threeRanked, rankedPair) {
+		withSite(t, sh, func(s *site) {
+			s.setOnAll(func(f *faults) { f.readOnly = true })
+			s.lb(1).setFaults(haproxyDies)
+			s.advance(10 * time.Second)
+			s.lb(1).setFaults(func(f *faults) { f.haproxyDead = false })
+			s.advance(10 * time.Second)
+			s.setOnAll(func(f *faults) { f.readOnly = false })
+			s.wantMoves(0, time.Minute)
+			began := time.Now()
+			s.lb(1).powerOff()
+			s.wantRecordedTotal(began, 1500*time.Millisecond)
+		})
+	}
+}

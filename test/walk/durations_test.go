@@ -65,24 +65,6 @@ func (s *site) killLeaderWhile(cause func()) {
 	s.setOnAll(func(f *faults) { f.busy = false })
 }
 
-// TestTotalLeavesOutAMoveThatWasGivenUp lets the holder recover while the cloud refuses. Its next fault is a new move.
-func TestTotalLeavesOutAMoveThatWasGivenUp(t *testing.T) {
-	for _, sh := range onShapes(threeRanked, rankedPair) {
-		withSite(t, sh, func(s *site) {
-			s.setOnAll(func(f *faults) { f.readOnly = true })
-			s.lb(1).setFaults(haproxyDies)
-			s.advance(10 * time.Second)
-			s.lb(1).setFaults(func(f *faults) { f.haproxyDead = false })
-			s.advance(10 * time.Second)
-			s.setOnAll(func(f *faults) { f.readOnly = false })
-			s.wantMoves(0, time.Minute)
-			began := time.Now()
-			s.lb(1).powerOff()
-			s.wantRecordedTotal(began, 1500*time.Millisecond)
-		})
-	}
-}
-
 // follower returns a running member that does not lead.
 func (s *site) follower() *machine {
 	if s.leader() == s.lb(3) {
@@ -96,4 +78,17 @@ func TestTotalCoversTheWaitForASecondHang(t *testing.T) {
 		hangAgain(0)(s)
 		s.wantRecordedTotal(time.Now(), time.Second)
 	})
+}
+
+// hangAgain returns a situation in which a hang has moved the address, and HAProxy on the new holder has now hung for so long.
+func hangAgain(length time.Duration) func(*site) *machine {
+	return func(s *site) *machine {
+		s.lb(1).setFaults(haproxyHangs)
+		s.advance(10 * time.Second)
+		s.lb(1).repair()
+		s.advance(settle)
+		s.holder().setFaults(haproxyHangs)
+		s.advance(length)
+		return s.lb(2)
+	}
 }

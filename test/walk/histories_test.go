@@ -17,6 +17,9 @@ type history struct {
 	play   func(s *site)
 }
 
+// settle is long enough for a failover, and for all members to agree on what is wrong.
+const settle = 25 * time.Second
+
 // longerThanAnyWait is longer than damping lasts, and longer than any hold-down that can delay a failover.
 const longerThanAnyWait = 12 * time.Minute
 
@@ -36,9 +39,9 @@ func allHistories() []history {
 	return slices.Concat(lostKnowledge, guards, waits, repeatedFaults, transfers, orders, controls)
 }
 
-// playedHistories are the histories that TestHistories plays. The quick suite has only the ordinary failovers, and the build
-// tag "full" adds all others.
-var playedHistories = controls
+// playedHistories are the histories that TestHistories plays. The quick suite has only the most ordinary failovers, and the
+// build tag "full" adds all others.
+var playedHistories = controls[:7]
 
 // TestHistories plays each history on its first shape.
 func TestHistories(t *testing.T) { playHistories(t, func(all []shape) []shape { return all[:1] }) }
