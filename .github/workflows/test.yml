@@ -11,10 +11,10 @@ permissions:
   contents: read
 
 jobs:
-  # The gate: the linters, the quick suite, make race, make sim, make e2e, and an ordinary month on installed machines.
+  # test/README.md says what the gate runs.
   gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 75 # The caches are cold here. Two cores then need about half of this.
     steps:
       - uses: actions/checkout@v6
         with:
