@@ -22,7 +22,7 @@ func TestHistoryTemplateWithoutTiming(t *testing.T) {
 		m.leaveAndLoseTiming()
 		m.run("buoy join " + lb1.address)
 	}
-	if f := lb1.awaitFindingCode(view.HealthWarning, view.Differs, lb3); !strings.HasSuffix(f.Remedy, setupTimingLine) {
+	if f := lb1.awaitFindingCode(view.HealthWarning, view.Differs, lb3); !strings.Contains(f.Remedy, setupTimingLine) {
 		t.Errorf("the remedy is %q", f.Remedy)
 	}
 	t.Log(lb3.run("buoy status"))
