@@ -156,3 +156,38 @@ func TestStopWithoutAMajority(t *testing.T) {
 		}
 	})
 }
+
+// TestOldStopCostsNoVote: a member was switched off once, and has long been back. After a power failure the disks are slow, so
+// for a while the new leader's state is that of a snapshot from the time of the stop.
+func TestOldStopCostsNoVote(t *testing.T) {
+	withEmptyWorld(t, func(t *testing.T, w *world) {
+		all := w.formed(4)
+		others, lb4 := all[:3], w.nodes["lb4"]
+		lb4.stopDaemon()
+		w.await(func() bool { return w.countVoters() == 3 })
+		w.pauseMoves() // raft takes no snapshot while its last entry is a change of the voters.
+		w.resumeMoves()
+		for _, name := range others {
+			w.await(func() bool { return w.nodes[name].replica.Raft.Snapshot().Error() == nil })
+		}
+		lb4.startDaemon()
+		w.awaitMembers(all...)
+		changes := w.leader().changesOfMembers()
+
+		for _, name := range all {
+			w.nodes[name].killDaemon()
+		}
+		for _, name := range others {
+			time.AfterFunc(1500*time.Millisecond, w.nodes[name].disk.hang())
+			w.nodes[name].startDaemon()
+		}
+		w.await(func() bool { return w.countVoters() > 0 })
+		lb4.startDaemon()
+		time.Sleep(10 * time.Second)
+
+		w.awaitSettledOn("lb1", 20*time.Second)
+		if n := w.leader().changesOfMembers() - changes; n > 0 {
+			t.Errorf("the voters have changed %d times, although no member is switched off", n)
+		}
+	})
+}
