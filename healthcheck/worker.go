@@ -43,7 +43,7 @@ func (h *HAProxy) findWorker(s socketResult) socketResult {
 		return s
 	}
 	h.seenAt = time.Now()
-	for p := range h.findCandidateWorkers() {
+	for p := range h.findCandidateWorkers(open) {
 		ports, err := sockets.Listeners(p.ID())
 		if (err == nil && len(ports) == 0) || !h.ownsProcess(p, ports) {
 			continue
@@ -75,17 +75,32 @@ func readListeners(pid int) []netip.AddrPort {
 // findCandidateWorkers yields the processes that may serve clients. The watched worker comes first, because a search of
 // /proc is slow on a busy machine. All of HAProxy's processes follow, the newest first, because a master is older than its
 // workers.
-func (h *HAProxy) findCandidateWorkers() iter.Seq[proc.Process] {
+//
+// In a reload the old worker may end before the new one exists, and the master may pass its sockets on between the search and
+// the caller's look at it. So if HAProxy's ports are open, a second search follows.
+func (h *HAProxy) findCandidateWorkers(arePortsOpen bool) iter.Seq[proc.Process] {
 	return func(yield func(proc.Process) bool) {
 		if h.worker.isRunning() && proc.Of(h.worker.pid).Name() == h.processName && !yield(proc.Of(h.worker.pid)) {
 			return
 		}
-		found := slices.DeleteFunc(proc.All(), func(p proc.Process) bool { return !p.Runs(h.processName) })
-		slices.SortFunc(found, func(a, b proc.Process) int {
-			return cmp.Or(cmp.Compare(b.Started(), a.Started()), cmp.Compare(b.ID(), a.ID()))
-		})
-		slices.Values(found)(yield)
+		for _, p := range listNewestFirst(h.processName) {
+			if !yield(p) {
+				return
+			}
+		}
+		if arePortsOpen {
+			slices.Values(listNewestFirst(h.processName))(yield)
+		}
 	}
+}
+
+// listNewestFirst returns the living processes with this name.
+func listNewestFirst(name string) []proc.Process {
+	found := slices.DeleteFunc(proc.All(), func(p proc.Process) bool { return !p.Runs(name) })
+	slices.SortFunc(found, func(a, b proc.Process) int {
+		return cmp.Or(cmp.Compare(b.Started(), a.Started()), cmp.Compare(b.ID(), a.ID()))
+	})
+	return found
 }
 
 // isHAProxy reports whether p is a process of HAProxy, under any name. The PID that a HAProxy in another PID namespace reports

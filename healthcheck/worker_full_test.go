@@ -51,6 +51,29 @@ func TestSocketIsLost(t *testing.T) {
 	}
 }
 
+// TestWorkerThatStartsDuringTheSearch: a reload that the check has to follow without the statistics socket does not look like the
+// end of HAProxy.
+func TestWorkerThatStartsDuringTheSearch(t *testing.T) {
+	t.Parallel()
+	h := startHAProxy(t, "", "-W")
+	old := h.observe().status().Process
+
+	worker := 0
+	for p := range NewHAProxy(h.socket, "", 0).findCandidateWorkers(true) {
+		if worker == 0 { // The processes have been listed.
+			h.reloadMaster(old)
+			testutil.Eventually(t, "a new worker answers", func() bool {
+				worker = checkSocket(t.Context(), h.socket, showInfo).info.pid
+				return worker != old && worker != 0
+			})
+		}
+		if p.ID() == worker {
+			return
+		}
+	}
+	t.Errorf("the new worker %d was not found", worker)
+}
+
 // TestSocketIsNoLongerConfigured: after the reload, another process serves, and the old file refuses connections.
 func TestSocketIsNoLongerConfigured(t *testing.T) {
 	t.Parallel()
