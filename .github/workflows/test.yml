@@ -14,7 +14,7 @@ jobs:
   # test/README.md says what the gate runs.
   gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 75 # The caches are cold here. Two cores then need about half of this.
+    timeout-minutes: 75 # The caches are cold here. Two cores then need 20 minutes, and slow ones twice as long.
     steps:
       - uses: actions/checkout@v6
         with:
