@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/internal/proc"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 // events is a channel that holds one signal. Further signals are dropped until the first is received.
@@ -18,12 +19,7 @@ type events chan struct{}
 func (e events) Events() <-chan struct{} { return e }
 
 // signal sends a signal, unless one is pending already.
-func (e events) signal() {
-	select {
-	case e <- struct{}{}:
-	default:
-	}
-}
+func (e events) signal() { wakeup.Send(e) }
 
 // processWatch observes a process through a pidfd, which unlike a PID never refers to another process later. It needs Linux
 // 5.3, and the process must be in the same PID namespace.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 // FaultRecord has the last faults that this node has seen. It is not in the log, because some faults leave the cluster without a
@@ -63,7 +64,7 @@ func (r *FaultRecord) update(current []view.Fault, isInSight func(view.Fault) bo
 	for i, old := range r.faults {
 		if old.Until == nil && !slices.ContainsFunc(current, func(f view.Fault) bool { return isSameRecord(f, old) }) {
 			r.faults[i].Until, r.faults[i].AtLeast = new(now.UTC()), !isInSight(old)
-			signal(r.changed)
+			wakeup.Send(r.changed)
 		}
 	}
 	r.faults = slices.DeleteFunc(r.faults, isBriefAndHarmless)
@@ -71,19 +72,11 @@ func (r *FaultRecord) update(current []view.Fault, isInSight func(view.Fault) bo
 		switch i := slices.IndexFunc(r.faults, func(old view.Fault) bool { return isSameRecord(f, old) }); {
 		case i < 0:
 			r.faults = append(r.faults[max(0, len(r.faults)-view.MaxFaults+1):], f)
-			signal(r.changed)
+			wakeup.Send(r.changed)
 		case r.faults[i].Until != nil:
 			r.faults[i].Until, r.faults[i].AtLeast = nil, false
-			signal(r.changed)
+			wakeup.Send(r.changed)
 		}
-	}
-}
-
-// signal sends to c, unless that would block.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 
@@ -109,7 +102,7 @@ func (c *Changes) recordFaults(s view.Status, leads bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c.leaderLost {
-		signal(r.leaderless)
+		wakeup.Send(r.leaderless)
 	} else {
 		r.inquired, r.missing = nil, nil
 	}

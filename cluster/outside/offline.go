@@ -10,6 +10,7 @@ import (
 
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/network"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 // This file lets the standby of a two-node cluster detect that it has lost internet access itself. Its requests to the holder
@@ -53,12 +54,7 @@ func (c *Comparer) updateLocation(ctx context.Context) *Location {
 
 // ConfigChanged tells Run that the configuration was reloaded, so that Run checks again whether two-node failover (`pair`) is on.
 // It never blocks.
-func (c *Comparer) ConfigChanged() {
-	select {
-	case c.configChanged <- struct{}{}:
-	default:
-	}
-}
+func (c *Comparer) ConfigChanged() { wakeup.Send(c.configChanged) }
 
 // detectMissingRoute reports whether this machine lacks a working route to the holder, or to the internet for the clients of the
 // floating IP. holder may be the zero Addr. A missing default route counts only if an earlier call saw that route, because a

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 // Alerts sends alerts to each destination, on goroutines of its own.
@@ -61,7 +62,7 @@ func (a *Alerts) Notify(e fsm.Event) {
 		return
 	}
 	a.queue.recordEvent(e, time.Now())
-	wakeUp(a.wake)
+	wakeup.Send(a.wake)
 }
 
 // Run sends alerts in the name of id until ctx ends. Then it logs the alerts that are not sent. An alert may be due minutes after its
@@ -141,12 +142,4 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 	a.mu.Lock()
 	a.destinations = next
 	a.mu.Unlock()
-}
-
-// wakeUp signals c, a channel with room for one value, without blocking.
-func wakeUp(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

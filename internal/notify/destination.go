@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 const (
@@ -70,7 +71,7 @@ func (d *destination) enqueueMessage(m message) {
 		d.waiting = slices.Delete(d.waiting, i, i+1)
 	}
 	d.waiting = append(d.waiting, m)
-	wakeUp(d.wake)
+	wakeup.Send(d.wake)
 }
 
 // peekMessage returns the next message to send, and leaves it in the queue. ok is false if the queue is empty.

@@ -17,6 +17,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/program"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 const (
@@ -101,7 +102,7 @@ func (h *Hooks) Notify(e fsm.Event) {
 		h.pending = others
 	}
 	h.pending = append(h.pending, e)
-	wakeUp(h.wake)
+	wakeup.Send(h.wake)
 }
 
 // formatStates returns the states of the events, separated by commas.

@@ -8,6 +8,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 // certificateWatcher remembers the last inspection of the clients' certificates, and requests another one whenever the result
@@ -64,10 +65,7 @@ func (w *certificateWatcher) refreshState(loadedAt time.Time) fsm.CertificateSta
 	defer w.mu.Unlock()
 	w.loadedAt = loadedAt
 	if w.isDue() {
-		select {
-		case w.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Send(w.wake)
 	}
 	switch {
 	case w.isSettling():

@@ -15,6 +15,7 @@ import (
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 const (
@@ -50,10 +51,7 @@ func newInstallationCheck(w *installationWatcher) *hostCheck {
 func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	cfg, status := w.config(), w.status(ctx)
 	if lacksLeaderView(status) {
-		select {
-		case w.leaderUnreached <- struct{}{}:
-		default: // A signal is pending already.
-		}
+		wakeup.Send(w.leaderUnreached)
 	}
 	own, isMember := status.Own()
 	if !isMember || cfg.Node.Role == config.RoleWitness {
