@@ -2,7 +2,6 @@ package haproxycfg
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
@@ -81,33 +81,19 @@ func (p *Plan) checkInEffect(ctx context.Context, withSocket bool) error {
 	if withSocket && p.Socket != "" && !p.canOpenSocket(p.Socket) {
 		return fmt.Errorf("the daemon's user cannot open %s", p.Socket)
 	}
-	if p.Monitor != "" {
-		return requestMonitor(ctx, p.Monitor)
-	}
-	return nil
-}
-
-// requestMonitor returns an error unless HAProxy answers at the monitor URL. Status 503 counts as an answer.
-func requestMonitor(ctx context.Context, url string) error {
-	if address, ok := strings.CutPrefix(url, "tcp://"); ok {
+	if address, isTCP := strings.CutPrefix(p.Monitor, "tcp://"); isTCP {
 		return network.Connect(ctx, address)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return err
+	if p.Monitor == "" {
+		return nil
 	}
-	client := http.Client{
-		Timeout:       time.Second,
-		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	monitor := healthcheck.HTTP{
+		URL: p.Monitor, Options: healthcheck.RequestOptions{Insecure: true}, Status: []int{http.StatusOK, http.StatusServiceUnavailable},
 	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	resp.Body.Close()
-	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusServiceUnavailable {
-		return fmt.Errorf("%s answers %d, expected 200 or 503", url, resp.StatusCode)
+	if result := monitor.Check(ctx); result.State != healthcheck.Healthy {
+		return errors.New(result.Output)
 	}
 	return nil
 }

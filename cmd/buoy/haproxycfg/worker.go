@@ -4,16 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"os"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/proc"
 )
 
@@ -43,38 +41,18 @@ func (r *Running) checkNewWorker(ctx context.Context, old, sockets []string) err
 		return errors.New("HAProxy has started no new process")
 	}
 	for _, socket := range sockets {
-		pid, err := queryPID(ctx, socket)
+		limit, cancel := context.WithTimeout(ctx, time.Second)
+		pid, _ := healthcheck.QueryPID(limit, socket)
+		hasTimedOut := limit.Err() != nil
+		cancel()
 		switch {
-		case errors.Is(err, os.ErrDeadlineExceeded): // The new worker has the socket, but does not serve yet.
-			return fmt.Errorf("HAProxy does not answer at %s", socket)
-		case slices.Contains(old, pid):
+		case slices.Contains(old, strconv.Itoa(pid)):
 			return errors.New("HAProxy's new process has not taken over")
-		case pid != "":
+		case pid != 0:
 			return nil
+		case hasTimedOut: // The new worker has the socket, but does not serve yet.
+			return fmt.Errorf("HAProxy does not answer at %s", socket)
 		}
 	}
 	return nil
-}
-
-var pidLine = regexp.MustCompile(`(?m)^Pid: (\d+)$`)
-
-// maxInfoBytes limits the answer to `show info`, which is far shorter.
-const maxInfoBytes = 64 << 10
-
-// queryPID returns the ID of the process that answers at a stats socket, or "" if the answer has none.
-func queryPID(ctx context.Context, socket string) (string, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
-	if err != nil {
-		return "", err
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(time.Second)) // It fails only for a closed connection.
-	if _, err := io.WriteString(conn, "show info\n"); err != nil {
-		return "", err
-	}
-	answer, err := io.ReadAll(io.LimitReader(conn, maxInfoBytes))
-	if m := pidLine.FindSubmatch(answer); m != nil {
-		return string(m[1]), nil
-	}
-	return "", err
 }
