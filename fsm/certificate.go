@@ -1,7 +1,7 @@
 package fsm
 
 // HTTPSPort is the Name of the Backend for port 443, which is the only port whose certificates buoy checks.
-const HTTPSPort = "port 443"
+const HTTPSPort = portPrefix + "443"
 
 // CertificateState says whether a balancer has a valid certificate for its clients. It is empty if buoy sees no certificate
 // there, as with plain HTTP or TLS passthrough, and in the reports of releases that do not send it.

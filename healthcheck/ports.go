@@ -3,7 +3,6 @@ package healthcheck
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -92,16 +91,15 @@ func (h portHistory) withStates(states map[uint16]portState, now time.Time) port
 }
 
 // toBackends returns the ports as backends. HAProxy cannot count requests at a closed port, so clients are assumed to need
-// every closed port. httpsFails marks port 443 as failing even while it is open.
-func (h portHistory) toBackends(now time.Time, httpsFails bool) []fsm.Backend {
+// every closed port.
+func (h portHistory) toBackends(now time.Time) []fsm.Backend {
 	var ports []fsm.Backend
 	for _, port := range slices.Sorted(maps.Keys(h)) {
 		record := h[port]
-		b := fsm.Backend{Name: fmt.Sprint("port ", port), Port: true, State: fsm.BackendUnknown, Proven: record.wasOpen}
+		b := fsm.Backend{Name: fsm.PortName(port), Port: true, State: fsm.BackendUnknown, Proven: record.wasOpen}
 		switch {
 		case record.closedSince.IsZero():
 			b.State = fsm.BackendWorks
-			b.Failing = httpsFails && b.Name == fsm.HTTPSPort
 		case now.Sub(record.closedSince) >= fsm.BrokenAfter:
 			b.State = fsm.BackendBroken
 			b.Missed, b.Failing = true, true

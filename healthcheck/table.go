@@ -179,10 +179,7 @@ func (t *tableReader) finishReading(ctx context.Context) {
 	if r.site.ExpiredCertificates != nil {
 		t.service.ExpiredCertificates = r.site.ExpiredCertificates()
 	}
-	// A leader of an older release ignores Service.Certificate, but avoids a standby at whose port requests fail. A holder does not
-	// mark its port, because that leader would report it as closed.
-	httpsFails := r.site.IsStandby && t.service.Certificate != "" && t.service.Certificate != fsm.CertificateValid
-	t.service.Backends = append(t.service.Backends, t.ports.toBackends(r.at, httpsFails)...)
+	t.service.Backends = append(t.service.Backends, t.ports.toBackends(r.at)...)
 }
 
 // askSite notes the result of the last requests of the balancer to itself, and starts new ones if the history wants them.

@@ -40,31 +40,30 @@ func TestListOfMissingBackendsFits(t *testing.T) {
 	}
 }
 
-// TestCertificateInTheService: the state is that of the present process, and only a standby marks its port for older leaders.
+// TestCertificateInTheService: the state is that of the present process, and does not change the state of port 443.
 func TestCertificateInTheService(t *testing.T) {
 	var table tableReader
 	start := time.Now()
 	for second, step := range []struct {
 		pid, loadedAfter int
 		state            fsm.CertificateState
-		isStandby, fails bool
 	}{
-		{1, 0, fsm.CertificateValid, true, false},
-		{1, 0, fsm.CertificateExpired, true, true},
-		{2, 2, fsm.CertificateUnchecked, true, true},
-		{2, 2, fsm.CertificateExpired, false, false},
+		{1, 0, fsm.CertificateValid},
+		{1, 0, fsm.CertificateExpired},
+		{2, 2, fsm.CertificateUnchecked},
+		{2, 2, fsm.CertificateExpired},
 	} {
 		var loadedAt time.Time
 		certificate := func(at time.Time) fsm.CertificateState { loadedAt = at; return step.state }
 		table.running = &reading{
-			request: proxies.Request{Overview: true, Details: true}, site: Site{IsStandby: step.isStandby, Certificate: certificate},
+			request: proxies.Request{Overview: true, Details: true}, site: Site{IsStandby: true, Certificate: certificate},
 			cancel: func() {}, table: proxies.Table{PID: step.pid}, ports: map[uint16]portState{80: portOpen, 443: portOpen},
 			at: start.Add(time.Duration(second) * time.Second),
 		}
 		table.finishReading(t.Context())
 		http, _ := table.service.FindBackend("port 80")
 		https, _ := table.service.FindBackend(fsm.HTTPSPort)
-		if table.service.Certificate != step.state || https.State != fsm.BackendWorks || https.Failing != step.fails || http.Failing {
+		if table.service.Certificate != step.state || https.State != fsm.BackendWorks || https.Failing || http.Failing {
 			t.Errorf("%+v: %+v", step, table.service)
 		}
 		if got := loadedAt.Sub(start); got != time.Duration(step.loadedAfter)*time.Second {
