@@ -1,9 +1,6 @@
 package view
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // DemoCluster is the name of the cluster that `buoy demo` runs on loopback addresses.
 const DemoCluster = "buoy-demo"
@@ -14,11 +11,10 @@ func (s Status) isDemo() bool {
 	return s.Cluster == DemoCluster && strings.HasPrefix(own.Address, "127.")
 }
 
-// adaptToDemo returns f, in the demo without a remedy that runs systemctl. The demo's processes are not services, so that
-// command would act on the host's own HAProxy or buoy.
+// adaptToDemo returns f, in the demo without the remedy for a killed HAProxy or daemon. The demo's processes are not services, so that
+// remedy would act on the host's own HAProxy or buoy.
 func (s Status) adaptToDemo(f Finding) Finding {
-	runsSystemctl := func(command string) bool { return slices.Contains(strings.Fields(command), "systemctl") }
-	if s.isDemo() && slices.ContainsFunc(f.Commands, runsSystemctl) {
+	if s.isDemo() && (f.Topic == TopicBalancer || f.Topic == TopicContact) {
 		return f.WithRepair("").Advise("the demo restarts killed processes by itself")
 	}
 	return f

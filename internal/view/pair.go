@@ -143,6 +143,7 @@ func (s Status) isOwnHoldUnconfirmed() bool {
 // FindLostVoter returns the standby of a pair if that has the only vote and does not answer this node, the holder. No machine can
 // join until the standby returns, or is given up. It needs only what is sent as JSON.
 func (s Status) FindLostVoter() (Member, bool) {
-	offersInvite := func(f Finding) bool { return f.Code == NoLeader && f.Command == string(commandInvite) }
-	return s.PartnerOf(s.Self), slices.ContainsFunc(s.Problems, offersInvite)
+	standby := s.PartnerOf(s.Self)
+	blamesStandby := func(f Finding) bool { return f.Code == NoLeader && f.Member == standby.ID }
+	return standby, s.Pair && !s.Holds(standby) && slices.ContainsFunc(s.Problems, blamesStandby)
 }

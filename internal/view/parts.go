@@ -44,13 +44,11 @@ var numberForms = regexp.MustCompile(`\[(.*?)\|(.*?)\]`)
 // The replacements for numberForms.
 const singular, plural = "$1", "$2"
 
-// formatWording formats the text around each Subject in format, in the singular or the plural. Each % takes one of the args.
-func formatWording(format, number string, args []any) (wording ListWording) {
-	for piece := range strings.SplitSeq(numberForms.ReplaceAllString(format, number), Subject) {
-		n := strings.Count(piece, "%")
-		wording, args = append(wording, fmt.Sprintf(piece, args[:n]...)), args[n:]
-	}
-	return wording
+// formatWording formats the text around each Subject in format, in the singular or the plural.
+func formatWording(format, number string, args []any) ListWording {
+	const gap = "\x00" // The args may contain the word Subject, but no control character.
+	format = strings.ReplaceAll(numberForms.ReplaceAllString(format, number), Subject, gap)
+	return strings.Split(fmt.Sprintf(format, args...), gap)
 }
 
 // NewSharedFinding returns a Finding about member that people see only once if other members have it too, with the same args. The
