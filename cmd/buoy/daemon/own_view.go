@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
-	"github.com/buoy-lb/buoy/cmd/buoy/probe"
+	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/oneline"
@@ -58,7 +58,7 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 	if !isStarting {
 		config, shell := os.Getenv("BUOY_CONFIG"), detectShellEnv()
 		own.Recovery = adviseRecoveryCommands(os.Args, config, shell)
-		if own.Node.Provider == probe.DigitalOcean {
+		if own.Node.Provider == wiring.DigitalOcean {
 			own.AssignCommand = shell.asRoot() + formatProgram(os.Args, config) + " assign"
 		}
 	}
