@@ -42,7 +42,7 @@ var waitEnds = map[fsm.Code]string{
 	fsm.ReasonMayNotBeReached:     "The address stays on {holder} until {member} is steadily reachable from outside",
 	fsm.ReasonNoServer:            "The address stays on {holder} until {member} has a working server",
 	fsm.ReasonLacks:               "The address stays on {holder} until {member} can serve the same backends",
-	fsm.ReasonExpiredCertificates: "The address stays on {holder} until they are renewed or removed",
+	fsm.ReasonExpiredCertificates: `The address stays on {holder} until they are renewed or removed; "sudo buoy doctor" on {member} names them`,
 	fsm.ReasonMayNotHelp:          "The address stays until {member} has a working server",
 	fsm.ReasonExcused:             "It stays until {holder} has recovered",
 	fsm.ReasonPreviousRelease:     "The address stays until all members are upgraded",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner"
@@ -13,6 +14,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/limits"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -142,14 +144,21 @@ func (d *doctor) examineAdvertisedAddr(ctx context.Context) []Finding {
 // examineCertificates examines the certificates that clients get from this machine.
 func (d *doctor) examineCertificates(ctx context.Context) []Finding {
 	const check = "certificate"
-	err := hostcheck.InspectCertificates(ctx, d.Config, d.AsRoot.Sites).Fault
+	var found []Finding
+	inspected := hostcheck.InspectCertificates(ctx, d.Config, d.AsRoot.Sites)
+	if len(inspected.Retired) > 0 && inspected.State == fsm.CertificateValid {
+		const format = "clients still get long expired certificates, whose sites count as retired: %s. The address does not fail back " +
+			"to a balancer that has more of them than the holder"
+		found = append(found, newOK(check, format, strings.Join(inspected.Retired, ", ")))
+	}
+	err := inspected.Fault
 	if err == nil {
 		err = hostcheck.CheckDefaultCertificate(ctx, d.Config)
 	}
-	if err == nil {
-		return nil
+	if err != nil {
+		found = append(found, newProblemFromError(check, err, "").withCode(view.Certificate, errors.Is(err, hostcheck.ErrExpired)))
 	}
-	return []Finding{newProblemFromError(check, err, "").withCode(view.Certificate, errors.Is(err, hostcheck.ErrExpired))}
+	return found
 }
 
 // passesAnyCheck reports whether at least one health check of this node has passed.

@@ -27,6 +27,8 @@ type Certificates struct {
 	State fsm.CertificateState
 	// Expired is how many different ones have expired.
 	Expired int
+	// Retired names the file and the site of each one that expired more than retiredAfter ago.
+	Retired []string
 	// ValidUntil is a time until which at least one of them stays valid. It is zero if none is known to be valid.
 	ValidUntil time.Time
 	// NextExpiry is when the first of the valid ones expires. It is zero if none is known to be valid.
@@ -108,6 +110,10 @@ func (s *certificateScan) inspectSite(ctx context.Context, at tlsEndpoint, site,
 	switch {
 	case !inHealthCheck && time.Since(leaf.NotAfter) > retiredAfter:
 		s.retired, s.recheckRetired = err, recheck
+		name := strings.TrimSpace(fmt.Sprintf("%s (%s)", oneline.Of(s.findFile(leaf, file)), oneline.Of(leaf.DNSNames[0])))
+		if !slices.Contains(s.result.Retired, name) {
+			s.result.Retired = append(s.result.Retired, name)
+		}
 	case s.result.Fault == nil || errors.Is(err, ErrExpired):
 		s.result.Fault, s.result.Recheck = err, recheck
 	}

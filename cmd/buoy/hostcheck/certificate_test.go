@@ -247,6 +247,9 @@ func TestExpiredCertificatesAreCounted(t *testing.T) {
 		if found.State != fsm.CertificateValid || found.Expired != 2 {
 			t.Errorf("%s: %+v, want a valid state and 2 expired", level, found)
 		}
+		if len(found.Retired) != 1 || !strings.HasSuffix(found.Retired[0], "(old.example.com)") {
+			t.Errorf("%s: the retired certificates are %q, want only that of old.example.com", level, found.Retired)
+		}
 	}
 }
 
