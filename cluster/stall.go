@@ -18,11 +18,17 @@ import (
 // the same moment has made a test write, and has said so.
 const maxCommitStall = 18 * time.Second
 
-// enforceLease ends the term of a leader that has lost its majority, even if raft has not said so yet. With layer2, the address
-// would otherwise stay on this machine after another leader has claimed it. The term begins again if the majority returns while raft
-// still leads. enforceLease returns r, corrected for a term that it has ended.
+// enforceLease ends the term of a leader that has lost its role or its majority, even if raft has not said so yet: raft does that only
+// after it has stored its vote for the next leader, which takes seconds on a slow disk. With layer2, the address would otherwise stay
+// on this machine after another leader has claimed it. The term begins again if the majority returns while raft still leads.
+// enforceLease returns r, corrected for a term that it has ended.
 func (l *loop) enforceLease(r reading) reading {
-	if l.lead != nil && !l.hasMajority(r, l.lead.term, l.lead.since) { //lab:lease
+	if l.lead != nil {
+		r.lastContact = r.now
+	} else if ledUntil := l.lastLeader.contactAt; ledUntil.After(r.lastContact) {
+		r.lastContact = ledUntil // raft notes the end of its own term just as late.
+	}
+	if l.lead != nil && (r.role != raft.Leader || !l.hasMajority(r, l.lead.term, l.lead.since)) { //lab:lease
 		l.suspendedTerm = l.lead.term
 		l.endTerm()
 	}
@@ -61,7 +67,7 @@ func (l *loop) hasMajority(r reading, term uint64, since time.Time) bool {
 // exitIfStalled ends the process of a leader whose disk hangs, or that commits nothing, because only that stops its heartbeats.
 func (l *loop) exitIfStalled(r reading) {
 	t := l.lead
-	if t == nil || r.role != raft.Leader {
+	if t == nil {
 		return
 	}
 	stall := r.now.Sub(t.barrierBeganAt)
