@@ -33,7 +33,7 @@ quorum. The daemon keeps running, ready for "buoy join". For maintenance, use "b
 			// error, because the node has left in any case.
 			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
 			defer cancel()
-			_, _ = waitForStatus(ctx, client.Status, func(s view.Status) string {
+			_, _ = api.AwaitStatus(ctx, client.Status, func(s view.Status) string {
 				if s.Raft.Voters > 0 {
 					return "still a member"
 				}

@@ -60,7 +60,7 @@ func waitOutObstacles(ctx context.Context, progress io.Writer, get statusFunc, f
 			output.Progress(progress, "waiting up to %.0f s for %s", found.timeout.Seconds(), found.awaited)
 			announced = found.awaited
 		}
-		if err := clock.Sleep(ctx, statusPollInterval); err != nil {
+		if err := clock.Sleep(ctx, api.StatusPollInterval); err != nil {
 			return s, err
 		}
 	}

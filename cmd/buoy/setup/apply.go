@@ -8,13 +8,12 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
 const (
-	pollInterval = 200 * time.Millisecond
 	// formTimeout is how long setup waits for a cluster that forms by itself. It is short, because the cluster may not form
 	// until the other machines are set up.
 	formTimeout = 10 * time.Second
@@ -202,13 +201,14 @@ func (s *Setup) awaitStatus(ctx context.Context, timeout time.Duration, what str
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timedOut)
 	defer cancel()
 	defer s.printIfSlow("%s", what)()
-	for {
-		status, err := s.Client().Status(ctx)
-		if err == nil && done(status) {
-			return nil
+	_, err := api.AwaitStatus(ctx, s.Client().Status, func(status view.Status) string {
+		if done(status) {
+			return ""
 		}
-		if clock.Sleep(ctx, pollInterval) != nil {
-			return context.Cause(ctx)
-		}
+		return what
+	})
+	if err != nil {
+		return context.Cause(ctx)
 	}
+	return nil
 }
