@@ -52,7 +52,7 @@ type Contact struct {
 	Invited []string `json:"invited,omitempty"`
 	// Bridge is the state of the bridge on the machine, or nil if no bridge runs.
 	Bridge *Bridge `json:"bridge,omitempty"`
-	// ClientPorts is nil if the node does not know at which ports its balancer serves clients.
+	// ClientPorts repeats Report.ClientPorts. Older releases send and read only this field.
 	ClientPorts *ClientPorts `json:"client_ports,omitempty"`
 	// Hint lists the floating IPs that the machine seems to hold. It is nil if they are not known now.
 	Hint *Hint `json:"hint,omitempty"`

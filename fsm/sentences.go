@@ -126,12 +126,11 @@ func (c Check) Describe(member string) string {
 	return Reason{Code: ReasonFault, Member: member, Detail: c.Name, CheckCause: c.Cause}.String()
 }
 
-// ListBackends returns the names as part of a sentence, such as "backend app" or "app, port 443". Only a name without a space
-// belongs to a backend.
+// ListBackends returns the names of backends, of ports or HomePage as part of a sentence, such as "backend app" or "app, port 443".
 func ListBackends(names []string) string {
 	list := ListNames(names, len(names))
 	switch {
-	case slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, " ") }):
+	case slices.ContainsFunc(names, func(name string) bool { return name == HomePage || strings.HasPrefix(name, portPrefix) }):
 		return list
 	case len(names) == 1:
 		return "backend " + list

@@ -51,9 +51,8 @@ func (c Candidate) Excused() []string {
 // address to it, and from which it has not yet recovered. Such faults do not move the address away. The result is empty if
 // candidate holds no address and the operator's request is older than acceptedFaultsTimeout, unless moves are paused.
 func (p *placer) remainingAcceptedFaults(candidate Candidate) fsm.Failure {
-	holds := slices.ContainsFunc(p.Addresses, func(addr Address) bool { return addr.Holder == candidate.Member.ID })
 	switch {
-	case !holds && !p.Paused && candidate.Excuse.Age(p.now) >= acceptedFaultsTimeout:
+	case !p.holdsAny(candidate) && !p.Paused && candidate.Excuse.Age(p.now) >= acceptedFaultsTimeout:
 		return fsm.Failure{}
 	case candidate.reportedService() == nil:
 		// The member has not reported its backends, for example because its daemon is starting. That is not a recovery, so keep

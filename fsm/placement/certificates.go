@@ -41,13 +41,10 @@ func (v *View) compareCertificates() {
 		if !needsChange || candidate.Report.Certificate() == "" || port.State != fsm.BackendWorks {
 			continue
 		}
-		// A standby without a valid certificate reports port 443 as failing, so that a leader with an older release of buoy,
-		// which ignores certificates, avoids that standby. This release compares the certificates itself, so it clears the flag.
-		port.Failing = false
-		isHolder := slices.ContainsFunc(v.Addresses, func(addr Address) bool { return addr.Holder == candidate.Member.ID })
+		port.Failing = false // A standby of an older release sets this flag if it has no valid certificate.
 		if isWorse(candidate) && candidate.Report.Certificate() == fsm.CertificateExpired {
 			port.State, port.Missed = fsm.BackendBroken, true
-		} else if isWorse(candidate) && !isHolder {
+		} else if isWorse(candidate) && !v.holdsAny(candidate) {
 			// This standby's certificate has not been found expired, but another member's is better. Treat its port 443 as not
 			// known to work, so that other standbys are preferred. A holder is spared this, because mere doubt should not move
 			// the address.

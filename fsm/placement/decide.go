@@ -35,6 +35,7 @@ func Decide(view View, now time.Time) Decision {
 	view.exemptFromVote()
 	view.compareCertificates()
 	view.countExpiredCertificates()
+	view.findMissingPorts()
 	view.addComparison(now)
 	view = evaluateReach(view, now)
 	view.tolerateShortHangs(now)
@@ -42,7 +43,9 @@ func Decide(view View, now time.Time) Decision {
 	p := newPlacer(view, now)
 	result := Decision{View: view, Placements: place(p), Verdicts: p.buildVerdicts(), now: now}
 	if len(view.Addresses) > 0 {
-		result.Successors = p.rankTargets(view.Addresses[0])
+		for _, target := range p.rankTargets(view.Addresses[0]) {
+			result.Successors = append(result.Successors, target.Candidate)
+		}
 	}
 	for _, addr := range view.Addresses {
 		result.Successions = append(result.Successions, p.assessSuccession(addr))

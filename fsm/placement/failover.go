@@ -57,7 +57,7 @@ func (p *placer) replaceHolder(addr Address, holder Candidate, why fsm.Reason) P
 		stay.Stranded = true
 		return stay
 	}
-	best := p.chooseReplacement(addr, holder, targets)
+	best := p.chooseReplacement(holder, targets)
 	deadline := recoveryDeadline(addr, holder, targets)
 	if why.Code == fsm.ReasonFault && deadline.After(p.now) {
 		// Several balancers have failed in a row. The cause, such as a request that crashes HAProxy, would probably hit the next
@@ -96,14 +96,14 @@ func (a Address) allowsGrace(code fsm.Code) bool {
 	return true
 }
 
-// chooseReplacement picks the new holder of addr from targets, the eligible standbys sorted best first. That is normally the
+// chooseReplacement picks the new holder of an address from targets, the eligible standbys sorted best first. That is normally the
 // first standby. But if the cloud refuses to assign the address to it, and the holder has been ineligible for lastResortHoldDown,
 // the choice is the next standby that the cloud has not refused and that might serve clients.
-func (p *placer) chooseReplacement(addr Address, holder Candidate, targets []Candidate) Candidate {
-	i := slices.IndexFunc(targets, func(target Candidate) bool {
-		return !addr.isRefused(target) && p.predictService(addr, target) != wouldNotServe
+func (p *placer) chooseReplacement(holder Candidate, targets []rankedTarget) rankedTarget {
+	i := slices.IndexFunc(targets, func(target rankedTarget) bool {
+		return !target.concerns.has(refusedByCloud) && target.concerns.worstLoss() < losesAll
 	})
-	if i > 0 && addr.isRefused(targets[0]) && p.now.Sub(holder.eligibilitySince) >= lastResortHoldDown {
+	if i > 0 && targets[0].concerns.has(refusedByCloud) && p.now.Sub(holder.eligibilitySince) >= lastResortHoldDown {
 		return targets[i]
 	}
 	return targets[0]
@@ -138,7 +138,7 @@ func gracePeriod(holder Candidate, why fsm.Code) (fsm.Code, time.Duration) {
 // findStartingMember returns a member that a new leader should wait for before a failover, because the member's first health
 // checks are still running and it may turn out to be the best holder. Such a member is the holder itself, or has a higher
 // priority than all targets, the standbys that are already eligible. It finds none once firstChecksTimeout has passed.
-func (p *placer) findStartingMember(holder Candidate, targets []Candidate) (Candidate, bool) {
+func (p *placer) findStartingMember(holder Candidate, targets []rankedTarget) (Candidate, bool) {
 	if !p.Since.Add(firstChecksTimeout).After(p.now) {
 		return Candidate{}, false
 	}
@@ -160,8 +160,8 @@ func (p *placer) findStartingMember(holder Candidate, targets []Candidate) (Cand
 // recoveryDeadline returns the time until which a failover waits for the failed holder to recover. It waits if all targets, the
 // standbys that could take over, are damped, or if addr has moved too often recently. Otherwise the result is zero or in the
 // past.
-func recoveryDeadline(addr Address, holder Candidate, targets []Candidate) time.Time {
-	areAllDamped := !slices.ContainsFunc(targets, func(target Candidate) bool { return !target.Damped() })
+func recoveryDeadline(addr Address, holder Candidate, targets []rankedTarget) time.Time {
+	areAllDamped := !slices.ContainsFunc(targets, func(target rankedTarget) bool { return !target.concerns.has(damped) })
 	if until := holder.eligibilitySince.Add(recoveryTimeout); areAllDamped && until.After(flapDeadline(addr)) {
 		return until
 	}

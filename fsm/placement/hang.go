@@ -46,37 +46,16 @@ func (p *placer) holdDownForHang(addr Address, holder Candidate) fsm.Reason {
 	case addr.Moving: // The cloud would not accept another move yet, so waiting costs nothing.
 	case len(targets) == 0:
 		return fsm.Reason{}
-	case p.predictService(addr, targets[0]) == wouldServe && !p.isKnownToMissBackends(holder, targets[0]) && !p.mayStillBeCutOff(addr, targets[0]):
-		return fsm.Reason{}
-	case p.predictService(addr, targets[0]) == wouldNotServe, p.countUnreachable(addr, targets[0]) > 0, p.mayStillBeCutOff(addr, targets[0]):
+	case targets[0].concerns.worstLoss() == losesAll, targets[0].concerns.has(cannotBeReached, wasCutOff):
 		// Use the longest hold-down: the holder at least serves between its hangs, while the best standby would probably not
 		// serve at all.
 		return poorTargetReason(targets[0], timesBySymptom[fsm.SymptomHang].maxHoldDown)
+	case targets[0].concerns.worstLoss() >= losesSome:
+		return poorTargetReason(targets[0], why.Delay)
 	default:
-		why.Code, why.Member = fsm.ReasonPoorTarget, targets[0].displayName()
+		return fsm.Reason{}
 	}
 	return why
-}
-
-// mayStillBeCutOff reports whether addr has just left standby because clients could not reach it, and no probe has shown since
-// that they could. At AWS, a former holder cannot be probed for some minutes.
-func (p *placer) mayStillBeCutOff(addr Address, standby Candidate) bool {
-	wasCutOff := addr.LastMove.Code == fsm.ReasonCutOff && addr.LastMove.From == standby.displayName()
-	return wasCutOff && p.now.Sub(addr.LastMove.At) < recentSymptomWindow && p.mightBeUnreachable(addr, standby)
-}
-
-// isKnownToMissBackends reports whether the standby's own report shows that it could not serve all backends and ports that
-// clients use on holder. A backend that is absent from an up-to-date report is assumed to work: a standby lists a working backend
-// only once it has learned that clients use it, but would have listed a backend that is down.
-func (p *placer) isKnownToMissBackends(holder, standby Candidate) bool {
-	listed := p.View
-	if service := standby.reportedService(); service != nil && !service.Overdue {
-		listed.Demand.Backends = slices.DeleteFunc(slices.Clone(p.Demand.Backends), func(usage fsm.Usage) bool {
-			_, isListed := service.FindBackend(usage.Name)
-			return !isListed
-		})
-	}
-	return newPlacer(listed, p.now).unservedTraffic(holder, standby) > 0
 }
 
 // withoutHang returns a copy of the member in which each health check that timed out on its balancer is marked as passing. The

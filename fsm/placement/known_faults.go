@@ -7,35 +7,11 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// This file decides whether a standby is known to fail most clients. Only positive evidence counts: a standby that has just
-// started, or whose servers have not been checked yet, is not known to fail.
+// This file has the facts about a balancer from which concerns.go makes its list. Only positive evidence counts: a standby that has
+// just started, or whose servers have not been checked yet, is not known to fail.
 
 // anyRequest is what messages show in place of a backend's name if a balancer serves nothing at all.
 const anyRequest = "any request"
-
-// findKnownFault returns why standby, an eligible member, is known to fail most of the clients of addr that holder serves. A fault
-// that the holder has too does not count.
-func (p *placer) findKnownFault(addr Address, holder, standby Candidate) (why fsm.Reason, found bool) {
-	if p.countUnreachable(addr, standby) > 0 {
-		return p.describeUnreachable(addr, standby), true
-	}
-	why = fsm.Reason{Code: fsm.ReasonLacks, Member: standby.displayName()}
-	switch compared := p.compareService(holder, standby); {
-	case standby.routesNoRequest(holder):
-		why.Detail = anyRequest
-	case standby.hasLostAllServers():
-		why.CheckCause = fsm.CauseNoBackends
-	case compared.losesMostClients() && !compared.isStandbyBetter():
-		why.Detail = standby.describeBackends(compared.broken)
-	case p.servesOnlyErrors(standby):
-		why.Detail = ownRequestName
-	case p.wasRecentlyUnanswered(addr, standby):
-		why.Code = fsm.ReasonWasSilent
-	default:
-		return fsm.Reason{}, false
-	}
-	return why, true
-}
 
 // servesSomeClients reports whether holder serves any clients of addr, as far as is known, so that a move could harm them.
 func (p *placer) servesSomeClients(addr Address, holder Candidate) bool {
@@ -61,13 +37,6 @@ func (p *placer) servesSomeClients(addr Address, holder Candidate) bool {
 	return hasAny(ports) && hasAny(backends)
 }
 
-// isStillBeingChecked reports whether it is too early to tell if standby would serve most of the clients that holder serves. That
-// is so for a few seconds after its HAProxy has started, and after its servers or ports have gone down or come up.
-func (p *placer) isStillBeingChecked(holder, standby Candidate) bool {
-	compared := p.compareService(holder, standby)
-	return 2*compared.uncheckedSize > compared.servedSize || (standby.Report.HasNoServer() && !holder.Report.HasNoServer())
-}
-
 // isKnownBroken reports whether the clients of a backend or port would get errors on a standby. holder and standby are the reports
 // of the two balancers, and atHolder and atStandby the entries for that backend.
 func isKnownBroken(holder, standby *fsm.Service, atHolder, atStandby fsm.Backend) bool {
@@ -85,16 +54,41 @@ func isKnownBroken(holder, standby *fsm.Service, atHolder, atStandby fsm.Backend
 	}
 }
 
+// withoutDifferences returns broken, the backends and ports that this standby is known not to serve, without those that are a mere
+// difference of configuration: a port that is closed while another is open, and a backend that an operator has removed or taken out
+// of service while another works. Statistics cannot tell such a mistake from a release, so buoy assumes a release.
+func (c Candidate) withoutDifferences(broken []fsm.Backend) []fsm.Backend {
+	service := c.reportedService()
+	return slices.DeleteFunc(slices.Clone(broken), func(backend fsm.Backend) bool {
+		own, _ := service.FindBackend(backend.Name)
+		if own.Port {
+			isOpen := func(other fsm.Backend) bool { return other.Port && other.State != fsm.BackendBroken }
+			return own.Failing && slices.ContainsFunc(service.Backends, isOpen) // An expired certificate does not set Failing.
+		}
+		isIntended := own.State == fsm.BackendAbsent || own.State == fsm.BackendShut || own.Weightless
+		return isIntended && hasWorkingBackend(service) && !c.Report.HasNoServer()
+	})
+}
+
+// hasWorkingBackend reports whether any backend may serve ordinary clients. A report lists the backends that do not work, but may
+// only count a working backend that no client has used yet.
+func hasWorkingBackend(service *fsm.Service) bool {
+	unlisted := service.BackendCount
+	for _, backend := range service.Backends {
+		if backend.Port || backend.State == fsm.BackendAbsent {
+			continue
+		}
+		if backend.State == fsm.BackendWorks && !backend.Weightless {
+			return true
+		}
+		unlisted--
+	}
+	return unlisted > 0
+}
+
 // hasLostAllServers reports whether the member's balancer has had no usable server for some seconds.
 func (c Candidate) hasLostAllServers() bool {
 	return slices.ContainsFunc(c.Report.Checks, func(check fsm.Check) bool { return check.AllServersDown })
-}
-
-// routesNoRequest reports whether this standby's HAProxy passes no request to a server: it is dead, finds no backend, or has no
-// servers. The last does not count if holder has none either, as on a site that only redirects.
-func (c Candidate) routesNoRequest(holder Candidate) bool {
-	atHolder, atStandby := cmp.Or(holder.reportedService(), &fsm.Service{}), cmp.Or(c.reportedService(), &fsm.Service{})
-	return atStandby.Dead || c.isStopped() || (atStandby.Empty && !atHolder.Empty)
 }
 
 // isStopped reports whether the member's HAProxy runs, but finds no backend for any request.
@@ -103,9 +97,14 @@ func (c Candidate) isStopped() bool {
 	return service != nil && service.Stopped && !service.Overdue
 }
 
-// wasRecentlyUnanswered reports whether addr has left standby within recentSymptomWindow because it did not answer there.
-func (p *placer) wasRecentlyUnanswered(addr Address, standby Candidate) bool {
-	return p.now.Sub(addr.SilentAt[standby.displayName()]) < recentSymptomWindow
+// newReason returns a Reason about this member.
+func (c Candidate) newReason(code fsm.Code) fsm.Reason {
+	return fsm.Reason{Code: code, Member: c.displayName()}
+}
+
+// describeLack returns the Reason that this member cannot serve what, which is part of a sentence.
+func (c Candidate) describeLack(what string) fsm.Reason {
+	return fsm.Reason{Code: fsm.ReasonLacks, Member: c.displayName(), Detail: what}
 }
 
 // describeBackends returns the names of backends and ports that this member cannot serve, as part of a sentence.

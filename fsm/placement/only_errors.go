@@ -11,10 +11,6 @@ import (
 // balancer therefore sends HTTP requests to its own HAProxy, and the address moves only to a standby on which fewer of them fail
 // than on the holder.
 
-// ownRequestName is what messages show in place of a backend's name when no particular backend is down, but the HTTP requests
-// that a balancer sends to its own HAProxy as a test fail.
-const ownRequestName = "the site's home page"
-
 // servesOnlyErrors reports whether the clients of candidate get only 5xx errors, or did so when candidate last held an address.
 // The Raft log remembers that state until the member gives good responses again, so neither a restart of its daemon nor a move of
 // the address clears it.
@@ -26,7 +22,7 @@ func (p *placer) servesOnlyErrors(candidate Candidate) bool {
 		return false
 	case service == nil, !candidate.Reachable, service.Dead, service.Overdue:
 		return isLogged
-	case slices.ContainsFunc(p.Addresses, func(addr Address) bool { return addr.Holder == candidate.Member.ID }):
+	case p.holdsAny(candidate):
 		return service.Starved || (isLogged && !service.StarvingEnded)
 	}
 	return isLogged && (!service.Asked || service.Unanswered > p.countUsuallyUnanswered())

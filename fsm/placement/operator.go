@@ -9,19 +9,17 @@ import (
 )
 
 // Overruled returns the ID of the member that would hold addr by priority, if an operator's transfer has pinned addr to another
-// holder. It returns "" if the address is not pinned, or if no healthy member outranks the holder. A transfer to the returned
-// member removes the pin.
+// holder. It returns "" if the address is not pinned, or if no member that could preempt outranks the holder. A transfer to the
+// returned member removes the pin.
 func (d Decision) Overruled(addr Address) string {
 	holder, known := d.findMember(addr.Holder)
 	if !known || addr.Pinned != addr.Holder {
 		return ""
 	}
 	p := newPlacer(d.View, d.now)
-	for _, candidate := range p.rankTargets(addr) {
-		isUnsafe := candidate.Damped() || candidate.Report.HasNoServer() ||
-			addr.isRefused(candidate) || p.mightBeUnreachable(addr, candidate)
-		if !isUnsafe && p.outranksHolder(candidate, holder) {
-			return candidate.Member.ID
+	for _, target := range p.rankTargets(addr) {
+		if len(target.concerns.preventing(failback)) == 0 && p.outranksHolder(target.Candidate, holder) {
+			return target.Member.ID
 		}
 	}
 	return ""
@@ -68,28 +66,15 @@ func (d Decision) servesClients(addr Address) bool {
 	return !hasErrors && !mayBeUnreachable
 }
 
-// RefuseDrain reports whether a drain of the member id would hand an address that it serves to a standby that is known to fail,
-// and names the fault of one standby. Successions has the full answer.
-func (d Decision) RefuseDrain(id string) (why fsm.Reason, refused bool) {
-	for i, succession := range d.Successions {
-		if d.Addresses[i].Holder == id && succession.Obstacle == ObstacleFailing {
-			return succession.Faults[0], true
-		}
-	}
-	return fsm.Reason{}, false
-}
-
 // refuseUnreachable reports whether an operator's move of addr to target should be refused, and why. It is refused if clients
 // could not reach target but could reach another balancer, which may be the current holder.
 func (p *placer) refuseUnreachable(addr Address, target Candidate) (why fsm.Reason, refused bool) {
-	isMoreReachable := func(other Candidate) bool {
-		isUnreachable := other.Member.ID == addr.Holder && addr.Reach.CutOff != ""
-		return isEligible(other) && !isUnreachable && p.countUnreachable(addr, other) < p.countUnreachable(addr, target)
+	atTarget := p.listConcerns(addr, target).find(cannotBeReached)
+	isMoreReachable := func(other rankedTarget) bool {
+		isCutOff := other.Member.ID == addr.Holder && addr.Reach.CutOff != ""
+		return !isCutOff && other.concerns.find(cannotBeReached).weight < atTarget.weight
 	}
-	if !slices.ContainsFunc(p.Members, isMoreReachable) {
-		return fsm.Reason{}, false
-	}
-	return p.describeUnreachable(addr, target), true
+	return atTarget.why, slices.ContainsFunc(p.rankMembers(addr, isEligible), isMoreReachable)
 }
 
 // EndRefusals returns the Raft commands that make the cluster forget every refusal by the cloud to assign ip to a member. The

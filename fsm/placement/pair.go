@@ -54,8 +54,7 @@ func (v *View) exemptFromVote() {
 	}
 	pair := v.IsPair()
 	for i, candidate := range v.Members {
-		holds := slices.ContainsFunc(v.Addresses, func(addr Address) bool { return addr.Holder == candidate.Member.ID })
-		v.Members[i].needsNoVote = pair || (holds && (candidate.Member.Pair || voters == 1))
+		v.Members[i].needsNoVote = pair || (v.holdsAny(candidate) && (candidate.Member.Pair || voters == 1))
 	}
 }
 

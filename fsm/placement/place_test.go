@@ -503,7 +503,8 @@ func TestFirstHangDoesNotWaitForABackendThatIsNotListedYet(t *testing.T) {
 	with := func(s fsm.Service) Candidate { return Candidate{Report: &fsm.Report{Service: &s}} }
 	holder := with(fsm.Service{Backends: []fsm.Backend{{Name: "web", State: fsm.BackendWorks}}})
 	broken := with(fsm.Service{Backends: []fsm.Backend{{Name: "web", State: fsm.BackendBroken}}})
-	if p.isKnownToMissBackends(holder, with(fsm.Service{})) || !p.isKnownToMissBackends(holder, broken) || !p.isKnownToMissBackends(holder, with(fsm.Service{Overdue: true})) {
+	delaysFailover := func(standby Candidate) bool { return p.listBackendConcerns(holder, standby).worstLoss() >= losesSome }
+	if delaysFailover(with(fsm.Service{})) || !delaysFailover(broken) || !delaysFailover(with(fsm.Service{Overdue: true})) {
 		t.Error("only a standby that lists a fault, or lists nothing in time, is known to lack a backend")
 	}
 }

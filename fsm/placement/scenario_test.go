@@ -170,7 +170,7 @@ func (s *scenario) describePlacements() string {
 //	ordered lb2                     a move to lb2 was requested, and the cloud has not answered
 //	leader                          a new leader has just been elected
 //	report lb1 [check=FAILING,...] [weight=-60,...] [bonus=5] [fault=CLAIMFAULT] [state=stopping]
-//	           [canhold] [running] [bridged] [returning] [noserver] [hung]
+//	           [canhold] [running] [bridged] [returning] [noserver] [hung] [serves=80,8000-9000] [used=8443]
 //	                                replaces lb1's health report; newService lists the options for backends
 //	demand web=900 tool=10          sets the backends that clients use, and their traffic
 //	trial web [lowered] [observed]  a failure of this backend has just moved the address
@@ -193,6 +193,7 @@ func (s *scenario) describePlacements() string {
 //	                                0 (no connection), 1 (only a connection) or 2 (a good response)
 //	transfer [lb1]                  prints the target of an operator's transfer, or why the transfer is refused
 //	succession [ip=A]               prints who could take over, and what speaks against a planned move
+//	advice                          prints to whom the status advises a transfer, and to whom it never would
 //	next [open=lb2] [at=lb1]        prints the next Step, given an unanswered move to lb2 and the cloud's answer "lb1"
 //
 // outsideCommand documents the commands for probes and for missing links or routes.
@@ -296,6 +297,9 @@ func (s *scenario) dispatchCommand(words, args []string, options map[string]stri
 	case "succession":
 		i := slices.IndexFunc(s.view.Addresses, func(each Address) bool { return each.IP == addr.IP })
 		return s.describeSuccession(s.decide().Successions[i]), nil
+	case "advice":
+		d := s.decide()
+		return fmt.Sprintf("back to %q, never to %v\n", d.Overruled(d.Addresses[0]), d.Verdicts[0].FailingTargets), nil
 	case "next":
 		at, asked := options["at"]
 		target := s.decide().Placements[0].Member
@@ -317,6 +321,8 @@ func (s *scenario) describeSuccession(succession Succession) string {
 	}
 	if succession.Obstacle != "" {
 		text += fmt.Sprintf("; obstacle: %s %v", succession.Obstacle, succession.Faults)
+	} else if succession.Loss.Code != "" {
+		text += fmt.Sprintf("; loss: %s", succession.Loss)
 	}
 	return text + "\n"
 }
@@ -399,7 +405,23 @@ func newReport(m fsm.Member, state string, options map[string]string) *fsm.Repor
 	}
 	report := &fsm.Report{Member: m.ID, Boot: "boot", Checks: checks, Service: service, ClaimFault: strings.ReplaceAll(options["fault"], "_", " "), CanHold: state == "canhold", Bridged: state == "bridged", Returning: state == "returning", State: fsm.Activity(options["state"])}
 	report.Health, report.Priority = fsm.AssessHealth(m.Priority, report.Checks)
+	if options["serves"] != "" {
+		report.ClientPorts = &fsm.ClientPorts{Served: parsePortRanges(options["serves"])}
+		for _, ends := range parsePortRanges(options["used"]) {
+			report.ClientPorts.Used = append(report.ClientPorts.Used, ends[0])
+		}
+	}
 	return report
+}
+
+// parsePortRanges returns the first and the last port of each element of a list such as 80,8000-9000.
+func parsePortRanges(list string) (ranges [][2]uint16) {
+	for text := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+		var first, last uint16
+		fmt.Sscanf(text, "%d-%d", &first, &last)
+		ranges = append(ranges, [2]uint16{first, max(first, last)})
+	}
+	return ranges
 }
 
 // TestScenariosNameTheirSource checks that the opening comment of each scenario file states where the behavior comes from: the

@@ -27,6 +27,8 @@ type Succession struct {
 	Obstacle Obstacle
 	// Faults explains the Obstacle. It has a Reason for each standby that cannot take over, or is known to fail.
 	Faults []fsm.Reason
+	// Loss says what the holder's clients may lose on the first target. It is zero if they are not known to lose anything.
+	Loss fsm.Reason
 }
 
 // Obstacle is a reason against a planned move of an address. Its values appear in the JSON status.
@@ -44,52 +46,58 @@ const (
 	ObstacleNoRoom Obstacle = "no_room"
 )
 
+// IsWorseThan reports whether o is a more lasting obstacle than other.
+func (o Obstacle) IsWorseThan(other Obstacle) bool {
+	order := []Obstacle{ObstacleUnchecked, ObstacleUnavailable, ObstacleFailing, ObstacleNoRoom}
+	return slices.Index(order, o) > slices.Index(order, other)
+}
+
 // assessSuccession returns who could take over addr from its holder.
 func (p *placer) assessSuccession(addr Address) (result Succession) {
 	var targets []rankedTarget
 	all := p.rankMembers(addr, isEligible)
-	bestStandby := slices.IndexFunc(all, func(ranked rankedTarget) bool {
-		return addr.Moving || p.Members[ranked.index].Member.ID != addr.Holder
-	})
-	for _, ranked := range all {
-		member := p.Members[ranked.index]
+	bestStandby := slices.IndexFunc(all, func(member rankedTarget) bool { return addr.Moving || member.Member.ID != addr.Holder })
+	for _, member := range all {
 		if member.Member.ID == addr.Ordered || (addr.Ordered == "" && addr.Moving && member.Member.ID == addr.Holder) {
 			result.Ranking = slices.Insert(result.Ranking, 0, member.displayName())
 		} else {
 			result.Ranking = append(result.Ranking, member.displayName())
-			if bestStandby >= 0 && ranked.servesWorseThan(all[bestStandby]) {
+			if bestStandby >= 0 && member.concerns.costMoreThan(all[bestStandby].concerns) {
 				result.Avoided = append(result.Avoided, member.displayName())
 			}
 		}
-		if p.isTarget(addr, member) {
-			targets = append(targets, ranked)
+		if p.isTarget(addr, member.Candidate) {
+			targets = append(targets, member)
 			result.Targets = append(result.Targets, member.displayName())
 		}
 	}
 	if len(targets) > 1 {
-		rival := slices.MinFunc(targets[1:], func(x, y rankedTarget) int { return x.index - y.index }) // Members is sorted by priority.
-		result.Rival, result.WhyFirst = p.Members[rival.index].displayName(), p.explainOrder(addr, targets[0], rival)
+		rival := slices.MinFunc(targets[1:], func(x, y rankedTarget) int { return compareBestFirst(x.Candidate, y.Candidate) })
+		result.Rival, result.WhyFirst = rival.displayName(), targets[0].concerns.explainLead(rival.concerns)
 	}
 	if holder, isHeld := p.findMember(addr.Holder); isHeld {
 		result.Holder, result.Obstacle = holder.displayName(), p.findObstacle(addr, holder, targets)
 		if result.Obstacle != "" && result.Obstacle != ObstacleUnchecked {
 			result.Faults = p.listStandbyFaults(addr, holder)
 		}
+		if len(targets) > 0 && p.servesSomeClients(addr, holder) {
+			result.Loss = describeLoss(holder, targets[0])
+		}
 	}
 	return result
 }
 
 // findObstacle returns what speaks against moving addr away from holder on purpose. targets are the members to which it could
-// move, best first. Only the first target matters, because the address would go there.
+// move, best first. Only the first target matters, because the address would go there. During a pause it would not.
 func (p *placer) findObstacle(addr Address, holder Candidate, targets []rankedTarget) Obstacle {
 	serves := p.servesSomeClients(addr, holder)
 	if len(targets) > 0 {
-		first := p.Members[targets[0].index]
-		_, fails := p.findKnownFault(addr, holder, first)
-		switch {
-		case serves && fails:
+		switch first := targets[0].concerns; {
+		case !serves, p.Paused:
+			return ""
+		case len(first.preventing(plannedMove)) > 0:
 			return ObstacleFailing
-		case serves && p.isStillBeingChecked(holder, first):
+		case slices.ContainsFunc(first, func(c concern) bool { return c.awaitsChecks }):
 			return ObstacleUnchecked
 		}
 		return ""
@@ -105,6 +113,23 @@ func (p *placer) findObstacle(addr Address, holder Candidate, targets []rankedTa
 		obstacle = ObstacleFailing
 	}
 	return obstacle
+}
+
+// describeLoss returns what the clients of holder would lose on target, or the zero Reason if nothing is known.
+func describeLoss(holder Candidate, target rankedTarget) fsm.Reason {
+	if failing := target.concerns.preventing(plannedMove); len(failing) > 0 {
+		return failing[0].why
+	}
+	lost := slices.Clone(target.concerns.find(lacksBackends).lost)
+	for _, port := range target.missingPorts {
+		if holder.Report.ServesPort(port) && !slices.Contains(lost, fsm.PortName(port)) {
+			lost = append(lost, fsm.PortName(port))
+		}
+	}
+	if len(lost) == 0 {
+		return fsm.Reason{}
+	}
+	return target.describeLack(fsm.ListBackends(lost))
 }
 
 // mayBecomeTarget reports whether standby could take addr without an operator's help, once it is healthy and the moves in progress
@@ -127,12 +152,16 @@ func (p *placer) listStandbyFaults(addr Address, holder Candidate) (faults []fsm
 		}
 		if ok, why := Eligible(standby); !ok {
 			faults = append(faults, why)
-		} else if p.isFull(addr, standby) {
-			faults = append(faults, fsm.Reason{Code: fsm.ReasonFull, Member: standby.displayName()})
-		} else if why, fails := p.findKnownFault(addr, holder, standby); fails {
-			faults = append(faults, why)
-		} else if addr.isRefused(standby) {
-			faults = append(faults, fsm.Reason{Code: fsm.ReasonRefused, Member: standby.displayName(), IP: addr.IP})
+			continue
+		}
+		all := p.listConcerns(addr, standby)
+		switch failing := all.preventing(plannedMove); {
+		case p.isFull(addr, standby):
+			faults = append(faults, standby.newReason(fsm.ReasonFull))
+		case len(failing) > 0:
+			faults = append(faults, failing[0].why)
+		case all.has(refusedByCloud):
+			faults = append(faults, all.find(refusedByCloud).why)
 		}
 	}
 	return faults

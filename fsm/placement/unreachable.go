@@ -55,8 +55,17 @@ func (p *placer) matchesReachability(addr Address, candidate Candidate, matches 
 	})
 }
 
-// mightBeUnreachable reports whether it is uncertain that clients could reach addr, and the addresses that move with it, on
-// candidate. Such a member must not preempt the holder.
-func (p *placer) mightBeUnreachable(addr Address, candidate Candidate) bool {
-	return p.matchesReachability(addr, candidate, func(reachability Standing) bool { return reachability.MayNotPreempt })
+// wasUnansweredAt reports whether addr was moved away from standby because the floating IP did not answer there, although the
+// machine had no other known fault. While the standby holds no address, such a failure of any other floating IP also counts.
+func (p *placer) wasUnansweredAt(addr Address, standby Candidate) bool {
+	return slices.ContainsFunc(p.Addresses, func(each Address) bool {
+		_, wasUnanswered := each.SilentAt[standby.displayName()]
+		return wasUnanswered && (each.IP == addr.IP || p.countAddresses(standby, false) == 0)
+	})
+}
+
+// hasJustLeftUnreachable reports whether the last move of addr was a recent one away from standby, which clients could not reach.
+func (p *placer) hasJustLeftUnreachable(addr Address, standby Candidate) bool {
+	move := addr.LastMove
+	return move.Code == fsm.ReasonCutOff && move.From == standby.displayName() && p.now.Sub(move.At) < recentSymptomWindow
 }

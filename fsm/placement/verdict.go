@@ -47,6 +47,9 @@ type Verdict struct {
 
 	// NoTarget is true if no other member can take the address, so that `buoy transfer` would be refused.
 	NoTarget bool
+	// FailingTargets names the members that are known to fail most of the clients that the holder serves. The status advises no
+	// transfer to them.
+	FailingTargets []string
 	// Rank is the priority with which the holder competes for the address: its effective priority, lowered by its soft_weight if
 	// a standby would serve clients better.
 	Rank int
@@ -80,19 +83,21 @@ func (p *placer) buildVerdicts() []Verdict {
 		verdict := &verdicts[i]
 		verdict.Holder = addr.Holder
 		verdict.Rank = holder.effectivePriority()
-		if same := slices.IndexFunc(verdicts, func(v Verdict) bool { return v.Holder == addr.Holder }); same < i {
-			verdict.Lacking = verdicts[same].Lacking
-		} else {
-			verdict.Lacking = p.missingByStandby(holder)
-		}
+		standbys := p.rankMembers(addr, func(other Candidate) bool { return isEligible(other) && other.Member.ID != addr.Holder })
+		verdict.Lacking = p.listLacking(holder, standbys)
 		if !holder.Reachable { // The last report of a member that no longer answers the leader is out of date.
 			continue
 		}
 		verdict.NoServer = holder.hasLostAllServers()
 		p.addServiceFaults(verdict, holder)
 		p.addHangs(verdict, addr, holder)
-		targets := p.rankTargets(addr)
+		targets := slices.DeleteFunc(standbys, func(standby rankedTarget) bool { return !p.isTarget(addr, standby.Candidate) })
 		verdict.NoTarget = len(targets) == 0
+		for _, target := range targets {
+			if len(target.concerns.preventing(plannedMove)) > 0 && p.servesSomeClients(addr, holder) {
+				verdict.FailingTargets = append(verdict.FailingTargets, target.displayName())
+			}
+		}
 		if isEligible(holder) {
 			p.addAlternative(verdict, addr, holder, targets)
 		}
@@ -152,47 +157,32 @@ func (p *placer) worksAtAnyMember(name string) bool {
 	})
 }
 
-// missingByStandby returns the names of the backends in use that work on holder but not on a standby, keyed by the ID of each
-// eligible standby. If the holder's HAProxy is dead, the backends that it last served are treated as working.
-func (p *placer) missingByStandby(holder Candidate) map[string][]string {
-	if holder.reportedService() == nil {
-		return nil
-	}
-	missing := map[string][]string{}
-	used := p.backendsInUse(holder.reportedService())
-	for _, standby := range p.Members {
-		isRunning := standby.reportedService() != nil && !standby.reportedService().Dead
-		if standby.Member.ID == holder.Member.ID || !isEligible(standby) || !isRunning {
-			continue
-		}
-		for _, backend := range used {
-			atStandby, _ := standby.reportedService().FindBackend(backend.Name)
-			isMissing := atStandby.State != fsm.BackendWorks || (atStandby.Weightless && !backend.Weightless)
-			if backend.State == fsm.BackendWorks && atStandby.State != fsm.BackendUnknown && isMissing {
-				missing[standby.Member.ID] = append(missing[standby.Member.ID], backend.Name)
-			}
-		}
-		if len(missing[standby.Member.ID]) == 0 && p.servesOnlyErrors(standby) && !p.servesOnlyErrors(holder) {
-			missing[standby.Member.ID] = []string{ownRequestName}
+// listLacking returns the value of Verdict.Lacking for these standbys of holder.
+func (p *placer) listLacking(holder Candidate, standbys []rankedTarget) map[string][]string {
+	lacking := map[string][]string{}
+	for _, standby := range standbys {
+		if lost := standby.concerns.find(lacksBackends).lost; len(lost) > 0 {
+			lacking[standby.Member.ID] = lost
+		} else if standby.concerns.has(onlyErrors) && !p.servesOnlyErrors(holder) {
+			lacking[standby.Member.ID] = []string{fsm.HomePage}
 		}
 	}
-	return missing
+	return lacking
 }
 
 // addAlternative looks among targets for a standby that could serve requests which fail on the holder. It records that standby in
 // verdict, with the reason why addr does or does not move there. A standby that is better overall is preferred to a standby that
 // fixes some backends but loses others.
-func (p *placer) addAlternative(verdict *Verdict, addr Address, holder Candidate, targets []Candidate) {
-	i := slices.IndexFunc(targets, func(standby Candidate) bool { return p.compareService(holder, standby).isStandbyBetter() })
+func (p *placer) addAlternative(verdict *Verdict, addr Address, holder Candidate, targets []rankedTarget) {
+	i := slices.IndexFunc(targets, func(target rankedTarget) bool { return p.compareService(holder, target.Candidate).isStandbyBetter() })
 	if i >= 0 && holder.allowsMoveForBackends() {
 		verdict.Rank = holder.withSoftWeight().effectivePriority()
 	}
 	if i < 0 {
-		i = slices.IndexFunc(targets, func(standby Candidate) bool {
-			service := standby.reportedService()
-			hasServers := !standby.Report.HasNoServer() && (service == nil || (!service.Empty && !service.Dead))
-			restoresBackend := len(p.compareService(holder, standby).restored) > 0
-			return restoresBackend || (verdict.NoServer && hasServers) || p.answersMoreOwnRequests(holder, standby)
+		i = slices.IndexFunc(targets, func(target rankedTarget) bool {
+			hasServers := !target.concerns.has(servesNothing, noServerYet)
+			restoresBackend := len(p.compareService(holder, target.Candidate).restored) > 0
+			return restoresBackend || (verdict.NoServer && hasServers) || p.answersMoreOwnRequests(holder, target.Candidate)
 		})
 	}
 	if i >= 0 {

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -64,6 +65,8 @@ type Candidate struct {
 	// extraExpiredCertificates is how many more expired certificates the member serves than the member with the fewest. It is 0
 	// if the member does not report their number.
 	extraExpiredCertificates int
+	// missingPorts lists the ports that the member's balancer lacks, although a holder has served clients there.
+	missingPorts []uint16
 }
 
 // Address is the current state and recent history of one floating IP, as input to Decide. LoggedAddress builds it.
@@ -162,6 +165,11 @@ func (v View) findMember(id string) (Candidate, bool) {
 		}
 	}
 	return Candidate{}, false
+}
+
+// holdsAny reports whether candidate holds an address, or is receiving one.
+func (v View) holdsAny(candidate Candidate) bool {
+	return slices.ContainsFunc(v.Addresses, func(addr Address) bool { return addr.Holder == candidate.Member.ID })
 }
 
 // Placement is the decision for one floating IP: the member that should hold it, and the reason.

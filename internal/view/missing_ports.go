@@ -1,8 +1,6 @@
 package view
 
 import (
-	"fmt"
-
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
@@ -12,7 +10,7 @@ import (
 func MissingPortsFinding(member string, ports []uint16, other string) Finding {
 	var names []string
 	for _, port := range ports[:min(len(ports), fsm.MaxNames)] {
-		names = append(names, fmt.Sprint("port ", port))
+		names = append(names, fsm.PortName(port))
 	}
 	return NewSharedFinding(PortMissing, member, "HAProxy on {subject} does not serve clients at %s, although %s does", fsm.ListNames(names, len(ports)), other).
 		Advise("give haproxy.cfg the same bind lines on all balancers, and reload HAProxy where you have changed it: %s",

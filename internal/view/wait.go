@@ -95,9 +95,10 @@ func (ip Address) isWaitingForDamped() bool {
 }
 
 // offerTransfer returns f with the command that moves ip to target now, or to the best member if target is "". It returns f
-// unchanged if that command would be refused.
+// unchanged if that command would be refused, or would cost most of the clients that are served.
 func (s Status) offerTransfer(f Finding, ip Address, target string) Finding {
-	if ip.Verdict.NoTarget {
+	best := cmp.Or(ip.Succession, &Succession{}).To
+	if ip.Verdict.NoTarget || slices.Contains(ip.Verdict.FailingTargets, cmp.Or(target, best)) {
 		return f
 	}
 	return f.WithAdvice(f.Advice().Append(". To move the address now: %s", s.formatTransferCommand(ip, target)))

@@ -129,7 +129,7 @@ func rankMutants() []Variant {
 				"Assign) is over: lb3 takes the address back. Its return is no reason for a move (MayMove false).",
 			Edits: []Edit{{
 				At:  "rivals",
-				New: "compareRank(standby, holder) <= 0",
+				New: "compareRank(standby.Candidate, holder) <= 0",
 			}},
 		},
 	}

@@ -1,0 +1,286 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// This file has the one list of what speaks against a standby. Everything that chooses, delays, refuses or advises a move reads
+// that list. DESIGN.md shows it as a table.
+
+// concernKind identifies a reason against giving an address to a standby.
+type concernKind int
+
+// The kinds of concerns, the most important first. Standbys are ranked in this order.
+const (
+	cannotBeReached concernKind = iota
+	refusedByCloud
+	noNetwork
+	servesNothing
+	noServerYet
+	onlyErrors
+	seemsUnreachable
+	findsNoBackend
+	recentlyUnanswered
+	mostlyBroken
+	mostlyMissing
+	lacksListedPorts
+	onceUnanswered
+	lacksBackends
+	lacksHoldersBackends
+	lacksFurtherPorts
+	expiredCertificates
+	addressIsElsewhere
+	wasCutOff
+	losesProbes
+	unprovenReach
+	damped
+	holdsAddresses
+)
+
+// moveKind is a kind of move that a concern can prevent. A concern that prevents one kind also prevents the kinds before it. No
+// concern prevents a failover.
+type moveKind int
+
+const (
+	noMove       moveKind = iota
+	failback              // a preemption by priority, and the advice to follow the priorities
+	weightedMove          // a preemption because a weighted check fails on the holder
+	plannedMove           // a drain, a leave, and any advice to transfer
+)
+
+// clientLoss says what clients would lose on a standby. It decides how long a rescue or the failover of a hang waits, and whom the
+// bridge avoids.
+type clientLoss int
+
+const (
+	losesNothing clientLoss = iota
+	mayLoseSome
+	losesSome
+	mayLoseAll // The evidence may be wrong or outdated. For example, a firewall may have banned only the probes.
+	losesAll
+)
+
+// concern is one reason against giving an address to a standby.
+type concern struct {
+	kind     concernKind
+	prevents moveKind
+	loss     clientLoss
+	// weight orders the standbys that have the same kind of concern, the lowest first.
+	weight int64
+	why    fsm.Reason
+	// lost names the backends and ports that the holder serves, and that the standby is known not to serve.
+	lost []string
+	// until is when the concern ends by itself, or zero if that is unknown.
+	until time.Time
+	// awaitsChecks is true if the standby's checks have not shown yet whether it would serve most clients.
+	awaitsChecks bool
+}
+
+// concerns is all that speaks against one standby, in the order of the kinds.
+type concerns []concern
+
+// listConcerns returns what speaks against moving addr from its holder to standby, an eligible member.
+func (p *placer) listConcerns(addr Address, standby Candidate) concerns {
+	holder, _ := p.findMember(addr.Holder)
+	all := slices.Concat(
+		p.listNetworkConcerns(addr, standby), p.listBalancerConcerns(addr, holder, standby),
+		p.listBackendConcerns(holder, standby), p.listCloudConcerns(addr, standby),
+	)
+	slices.SortFunc(all, func(x, y concern) int { return cmp.Compare(x.kind, y.kind) })
+	return all
+}
+
+// listNetworkConcerns returns the signs that the clients of addr could not reach standby.
+func (p *placer) listNetworkConcerns(addr Address, standby Candidate) (all concerns) {
+	if n := p.countUnreachable(addr, standby); n > 0 {
+		why := p.describeUnreachable(addr, standby)
+		all.add(concern{kind: cannotBeReached, prevents: plannedMove, loss: mayLoseAll, weight: int64(n), why: why})
+	}
+	if addr.Reach.Standings[standby.Member.ID].ByKernel {
+		all.add(concern{kind: noNetwork, prevents: plannedMove, loss: losesAll, why: p.describeUnreachable(addr, standby)})
+	}
+
+	// A floating IP can be probed only on its holder, so nothing can show that a standby has recovered from this fault.
+	silentAt, wasSilent := addr.SilentAt[standby.displayName()], standby.newReason(fsm.ReasonWasSilent)
+	if p.now.Sub(silentAt) < recentSymptomWindow {
+		all.add(concern{kind: recentlyUnanswered, prevents: plannedMove, loss: mayLoseSome, weight: silentAt.UnixMilli(), why: wasSilent})
+	} else if p.wasUnansweredAt(addr, standby) {
+		all.add(concern{kind: onceUnanswered, prevents: weightedMove, weight: silentAt.UnixMilli(), why: wasSilent})
+	}
+
+	mayNotBeReached := standby.newReason(fsm.ReasonMayNotBeReached)
+	if p.matchesReachability(addr, standby, func(each Standing) bool { return each.Inconclusive }) {
+		all.add(concern{kind: seemsUnreachable, loss: mayLoseAll, why: mayNotBeReached}) // All balancers may show the same signs.
+	}
+	if p.matchesReachability(addr, standby, func(each Standing) bool { return each.LosesSome }) {
+		all.add(concern{kind: losesProbes, prevents: weightedMove, why: mayNotBeReached})
+	}
+	if p.matchesReachability(addr, standby, func(each Standing) bool { return each.MayNotPreempt }) {
+		all.add(concern{kind: unprovenReach, prevents: weightedMove, why: mayNotBeReached})
+		if p.hasJustLeftUnreachable(addr, standby) { // At AWS, a former holder cannot be probed for some minutes.
+			all.add(concern{kind: wasCutOff, prevents: weightedMove, why: mayNotBeReached})
+		}
+	}
+	return all
+}
+
+// listBalancerConcerns returns the faults of the balancer on standby as a whole, and the ports that it lacks.
+func (p *placer) listBalancerConcerns(addr Address, holder, standby Candidate) (all concerns) {
+	atHolder, atStandby := cmp.Or(holder.reportedService(), &fsm.Service{}), cmp.Or(standby.reportedService(), &fsm.Service{})
+	prevents := plannedMove.onlyIf(!atHolder.Dead)
+	switch {
+	case atStandby.Dead, atStandby.Empty && !atHolder.Empty: // A site that only redirects has no servers anywhere.
+		all.add(concern{kind: servesNothing, prevents: prevents, loss: losesAll, why: standby.describeLack(anyRequest)})
+	case standby.isStopped(): // Only clients could show that its rules have been corrected since, so a rescue may try it.
+		all.add(concern{kind: findsNoBackend, prevents: prevents, loss: losesSome, why: standby.describeLack(anyRequest)})
+	case standby.hasLostAllServers():
+		why := fsm.Reason{Code: fsm.ReasonNoServer, Member: standby.displayName(), CheckCause: fsm.CauseNoBackends}
+		all.add(concern{kind: servesNothing, prevents: prevents, loss: losesAll, why: why})
+	}
+	if standby.Report.HasNoServer() {
+		why := standby.newReason(fsm.ReasonNoServer)
+		all.add(concern{kind: noServerYet, prevents: weightedMove, loss: losesAll, why: why, awaitsChecks: !holder.Report.HasNoServer()})
+	}
+	if p.servesOnlyErrors(standby) {
+		all.add(concern{kind: onlyErrors, prevents: prevents, loss: mayLoseAll, why: standby.describeLack(fsm.HomePage)})
+	}
+	if n := standby.extraExpiredCertificates; n > 0 {
+		isWorse := n > holder.extraExpiredCertificates && p.servesSomeClients(addr, holder)
+		why := standby.newReason(fsm.ReasonExpiredCertificates)
+		all.add(concern{kind: expiredCertificates, prevents: weightedMove.onlyIf(isWorse), loss: mayLoseSome, weight: int64(n), why: why})
+	}
+
+	listed, further := splitMissingPorts(holder, standby)
+	if len(listed) > 0 {
+		all.add(concern{
+			kind: lacksListedPorts, prevents: weightedMove.onlyIf(!atHolder.Dead), loss: losesSome, weight: int64(len(listed)),
+			why: standby.describeLack(fsm.ListBackends(listed)),
+		})
+	}
+	if len(further) > 0 { // A machine may have a further port on purpose.
+		all.add(concern{kind: lacksFurtherPorts, loss: mayLoseSome, weight: int64(len(further)), why: standby.describeLack(fsm.ListBackends(further))})
+	}
+	return all
+}
+
+// listBackendConcerns returns the backends in use that standby could not serve. These concerns include the client ports that its
+// health check watches. A fault that the holder has too only orders the standbys.
+func (p *placer) listBackendConcerns(holder, standby Candidate) (all concerns) {
+	compared, unserved := p.compareService(holder, standby), p.findUnserved(holder, standby)
+	if unserved.size == 0 {
+		return nil
+	}
+	why := standby.describeLack(standby.describeBackends(unserved.backends))
+	prevents := weightedMove.onlyIf(isMostOf(compared.broken, compared.servedSize))
+	switch faults := standby.withoutDifferences(compared.broken); {
+	case isMostOf(faults, compared.servedSize) && !compared.isStandbyBetter():
+		all.add(concern{kind: mostlyBroken, prevents: plannedMove, loss: losesSome, why: standby.describeLack(standby.describeBackends(faults))})
+	case isMostOf(standby.withoutDifferences(unserved.broken), unserved.usedSize):
+		all.add(concern{kind: mostlyBroken, prevents: prevents, loss: losesSome, why: why})
+	case prevents != noMove, isMostOf(unserved.broken, unserved.usedSize):
+		all.add(concern{kind: mostlyMissing, prevents: prevents, loss: losesSome, why: why})
+	}
+
+	lacks := concern{kind: lacksBackends, loss: losesSome, weight: int64(unserved.size), why: why, lost: unserved.lost}
+	if unserved.isUnchecked {
+		lacks.why.Code = fsm.ReasonUnchecked
+	}
+	if unserved.isUnlisted { // A standby lists a working backend only once it has learned that clients use it.
+		lacks.loss = mayLoseSome
+	}
+	all.add(lacks)
+
+	if len(compared.missing) > 0 {
+		why := standby.describeLack(fsm.ListBackends(backendNames(compared.missing)))
+		all.add(concern{kind: lacksHoldersBackends, prevents: failback, why: why, awaitsChecks: 2*compared.uncheckedSize > compared.servedSize})
+	}
+	return all
+}
+
+// listCloudConcerns returns what speaks against moving addr to standby although its clients would be served there.
+func (p *placer) listCloudConcerns(addr Address, standby Candidate) (all concerns) {
+	if until, isRefused := addr.Refused[standby.Member.ID]; isRefused {
+		why := fsm.Reason{Code: fsm.ReasonRefused, Member: standby.displayName(), IP: addr.IP}
+		all.add(concern{kind: refusedByCloud, prevents: weightedMove, why: why, until: until})
+	}
+	if found, isFound := p.findMember(addr.FoundAt); isFound && addr.FoundAt != standby.Member.ID {
+		all.add(concern{kind: addressIsElsewhere, why: found.newReason(fsm.ReasonAlreadyHolds)}) // Staying there cuts no connection.
+	}
+	if standby.Damped() {
+		why := fsm.Reason{Code: fsm.ReasonDamped, Member: standby.displayName(), Flaps: len(standby.Faults)}
+		all.add(concern{kind: damped, prevents: weightedMove, why: why, until: standby.DampedUntil()})
+	}
+	held := p.countAddresses(standby, true) //lab:fewest
+	if p.Spread && held > 0 {
+		all.add(concern{kind: holdsAddresses, weight: int64(held), why: standby.newReason(fsm.ReasonHoldsMore)})
+	}
+	return all
+}
+
+// onlyIf returns m if condition is true, and otherwise noMove.
+func (m moveKind) onlyIf(condition bool) moveKind {
+	if condition {
+		return m
+	}
+	return noMove
+}
+
+func (all *concerns) add(c concern) { *all = append(*all, c) }
+
+// preventing returns the concerns that prevent this kind of move.
+func (all concerns) preventing(move moveKind) concerns {
+	return slices.DeleteFunc(slices.Clone(all), func(c concern) bool { return c.prevents < move })
+}
+
+// find returns the concern of this kind, or the zero concern if there is none.
+func (all concerns) find(kind concernKind) concern {
+	if i := slices.IndexFunc(all, func(c concern) bool { return c.kind == kind }); i >= 0 {
+		return all[i]
+	}
+	return concern{}
+}
+
+// has reports whether there is a concern of any of these kinds.
+func (all concerns) has(kinds ...concernKind) bool {
+	return slices.ContainsFunc(all, func(c concern) bool { return slices.Contains(kinds, c.kind) })
+}
+
+// worstLoss returns the most that clients would lose on the standby.
+func (all concerns) worstLoss() (worst clientLoss) {
+	for _, c := range all {
+		worst = max(worst, c.loss)
+	}
+	return worst
+}
+
+// compare returns a negative number if the standby with these concerns is a better target than the standby with other, and a
+// positive number if it is a worse one. The most important concern in which they differ decides.
+func (all concerns) compare(other concerns) int {
+	return slices.CompareFunc(all, other, compareConcerns)
+}
+
+// compareConcerns returns a positive number if x is the more serious concern.
+func compareConcerns(x, y concern) int {
+	return cmp.Or(cmp.Compare(y.kind, x.kind), cmp.Compare(x.weight, y.weight))
+}
+
+// costMoreThan reports whether clients would be served worse with these concerns than with other. Unlike compare, it ignores
+// whether the address could move.
+func (all concerns) costMoreThan(other concerns) bool {
+	costsNothing := func(c concern) bool { return c.loss == losesNothing }
+	return slices.DeleteFunc(slices.Clone(all), costsNothing).compare(slices.DeleteFunc(slices.Clone(other), costsNothing)) > 0
+}
+
+// explainLead returns why the standby with these concerns ranks before the standby with worse, or the zero Reason if they tie.
+func (all concerns) explainLead(worse concerns) fsm.Reason {
+	for i, c := range worse {
+		if i >= len(all) || compareConcerns(all[i], c) != 0 {
+			return c.why
+		}
+	}
+	return fsm.Reason{}
+}

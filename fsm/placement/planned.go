@@ -1,0 +1,75 @@
+package placement
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// FindObstacle returns what speaks most against taking the member id out of service by a drain or a leave: an address, and its
+// Succession. The Succession has no Obstacle if nothing does.
+//
+// The address need not be one that the member holds. An earlier drain or leave may still count on the member as its successor, and
+// the two steps together must not send the address to a standby that fails.
+func (d Decision) FindObstacle(id string) (ip netip.Addr, worst Succession) {
+	for i, succession := range d.Successions {
+		if d.Addresses[i].Holder == id && succession.Obstacle.IsWorseThan(worst.Obstacle) {
+			ip, worst = d.Addresses[i].IP, succession
+		}
+	}
+	if !ObstacleFailing.IsWorseThan(worst.Obstacle) {
+		return ip, worst
+	}
+	with, without := d.predictFaultsWithout(""), d.predictFaultsWithout(id)
+	for i, addr := range d.Addresses {
+		staysForNow := d.Paused && addr.Holder == id // The drain says what would happen after the pause.
+		if without[i].Code != "" && with[i].Code == "" && !staysForNow {
+			return addr.IP, Succession{Holder: d.Successions[i].Holder, Obstacle: ObstacleFailing, Faults: []fsm.Reason{without[i]}}
+		}
+	}
+	return ip, worst
+}
+
+// RefuseDrain reports whether a drain of the member id would hand an address that is served to a standby that is known to fail, and
+// names the fault of one standby. FindObstacle has the full answer.
+func (d Decision) RefuseDrain(id string) (why fsm.Reason, refused bool) {
+	if _, worst := d.FindObstacle(id); worst.Obstacle == ObstacleFailing {
+		return worst.Faults[0], true
+	}
+	return fsm.Reason{}, false
+}
+
+// predictFaultsWithout places the addresses as if the member id were drained, and there were no pause. For each address that a drain
+// or a leave would then take from a holder that serves, it returns the fault for which the new holder would fail most clients. The
+// other Reasons are zero.
+func (d Decision) predictFaultsWithout(id string) []fsm.Reason {
+	p := newPlacer(d.View, d.now)
+	p.Paused = false
+	if i := slices.IndexFunc(p.Members, func(candidate Candidate) bool { return candidate.Member.ID == id }); i >= 0 {
+		p.Members[i].Drained = true
+	}
+	faults := make([]fsm.Reason, len(p.Addresses))
+	for i, placement := range place(p) {
+		addr := p.Addresses[i]
+		holder, _ := p.findMember(addr.Holder)
+		target, _ := p.findMember(placement.Member)
+		if placement.Member == addr.Holder || isEligible(holder) || !p.servesSomeClients(addr, holder.withoutPlannedStep()) {
+			continue
+		}
+		if failing := p.listConcerns(addr, target).preventing(plannedMove); len(failing) > 0 {
+			faults[i] = failing[0].why
+		}
+	}
+	return faults
+}
+
+// withoutPlannedStep returns a copy of the member that is neither drained nor leaving.
+func (c Candidate) withoutPlannedStep() Candidate {
+	c.Drained = false
+	if c.Report != nil && c.Report.State == fsm.Leaving {
+		c.Report = new(*c.Report)
+		c.Report.State = fsm.Running
+	}
+	return c
+}
