@@ -24,10 +24,9 @@ func (l *loop) publishStatus(r reading, d placement.Decision, lead *leaderState)
 	maps.DeleteFunc(l.elections, func(_ uint64, at time.Time) bool { return r.now.Sub(at) > view.ElectionWindow })
 	l.lastLeader.update(r)
 	b := statusBuilder{Node: l.Node, reading: r, decision: d, lead: lead, formerAddresses: l.formerAddresses, elections: len(l.elections)}
-	b.lastLeaderContact, b.findings = l.lastLeader.contactAt, l.unfinishedElectionFindings(r.now)
-	if lead != nil {
-		b.findings = append(b.findings, l.portGaps.findings(r.now)...)
-	}
+	b.lastLeaderContact = l.lastLeader.contactAt
+	l.portGaps, b.findings = trackPortGaps(l.portGaps, d, r.now)
+	b.findings = append(l.unfinishedElectionFindings(r.now), b.findings...)
 	s := b.build()
 	l.published.Store(&snapshot{status: s, decision: d})
 	if !r.replayed {

@@ -30,6 +30,14 @@ func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duratio
 	n.wakeUp()
 }
 
+// SetClientPorts sets the ports at which the balancer on this machine serves clients, or nil if they are not known. A standby that
+// lacks a port ranks behind the others, and the status warns. The caller must not change ports afterwards.
+func (n *Node) SetClientPorts(ports *fsm.ClientPorts) {
+	if _, changed := n.self.update(func(r *fsm.Report) { r.ClientPorts = ports }); changed {
+		n.wakeUp()
+	}
+}
+
 // Demand returns which backends clients use, as far as this node's log says. The caller must not change the result.
 func (n *Node) Demand() fsm.Demand { return n.replica.FSM.Demand() }
 
@@ -100,7 +108,7 @@ func (n *Node) Contact() fsm.Contact {
 		LastIndex: n.replica.Raft.LastIndex(), AppliedIndex: n.replica.Raft.AppliedIndex(),
 		Voting: n.transport.IsVoting(), Voter: n.replica.IsVoter(n.cfg.Member.ID),
 		Member: member, Report: report, Hint: n.hint.Load(), Bridge: n.bridge.Load(), Founders: n.Members.Founders(),
-		DiskStalled: n.isDiskStalled(), ClientPorts: n.clientPorts.Load(),
+		DiskStalled: n.isDiskStalled(), ClientPorts: report.ClientPorts,
 	}
 	view.AddFindings(&c, n.ownWarnings())
 	c.LeaderID, c.LeaderAddress = n.replica.Leader()

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -193,6 +194,7 @@ func (l *loop) addProbeAnswer(c *placement.Candidate, holds bool, now time.Time)
 	hasNotTakenOver := l.cfg.Local && l.handovers.hasFailedToTakeOver(c.Member.ID, now)
 	if p != nil && !p.answeredAt.IsZero() {
 		report := p.contact.Report
+		report.ClientPorts = cmp.Or(report.ClientPorts, p.contact.ClientPorts)
 		c.Member, c.Report, answered = p.contact.Member, &report, p.answeredAt
 		c.CaughtUp = p.contact.LastIndex+maxLag >= p.expectedIndex // Its answer cannot know of the entries since.
 	} else if holds && !hasNotTakenOver {

@@ -6,7 +6,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// maxPortRanges limits what each answer to a probe says about ports. With more ranges, the ports count as unknown.
+// maxPortRanges limits what a report says about ports. With more ranges, the ports count as unknown.
 const maxPortRanges = 128
 
 // portTracker follows at which ports HAProxy serves clients. The zero value is ready for use.
@@ -16,20 +16,18 @@ type portTracker struct {
 	wasHolder bool // at the last update
 }
 
-// update returns the ports of the HAProxy with this process ID, or nil if they are not known. It calls read once for each process,
-// because a later change of haproxy.cfg has no effect until the next reload.
+// update returns the ports of the HAProxy with this process ID, or nil if they are not known. A process can gain ports, when a frontend
+// is enabled again, but never loses any: a frontend is disabled only for a while, and a change of haproxy.cfg has no effect until the
+// next reload.
 func (t *portTracker) update(process int, read func() (ranges [][2]uint16, known bool), isHolder bool) *fsm.ClientPorts {
 	hasHeld := isHolder || t.wasHolder // The address may have left just after a reload.
 	t.wasHolder = isHolder
-	if process != t.process {
-		ranges, known := read()
-		if !known || len(ranges) > maxPortRanges {
-			t.process = 0
-			return nil
-		}
+	ranges, known := read()
+	losesPort := slices.ContainsFunc(t.ports.Served, func(r [2]uint16) bool { return !slices.Contains(ranges, r) })
+	if known && len(ranges) <= maxPortRanges && (process != t.process || !losesPort) {
 		t.process, t.ports.Served = process, ranges
 	}
-	if process == 0 {
+	if process == 0 || process != t.process {
 		return nil
 	}
 	if hasHeld {

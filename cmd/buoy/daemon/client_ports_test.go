@@ -2,8 +2,21 @@ package daemon
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 )
+
+// TestFrontendThatWasDisabled: the port counts from when it is first seen open, and a later pause of the frontend does not end that.
+func TestFrontendThatWasDisabled(t *testing.T) {
+	web, both := [][2]uint16{{80, 80}}, [][2]uint16{{80, 80}, {8443, 8443}}
+	var tracker portTracker
+	for i, step := range []struct{ open, want [][2]uint16 }{{web, web}, {both, both}, {web, both}} {
+		got := tracker.update(10, func() ([][2]uint16, bool) { return step.open, true }, false)
+		if !slices.Equal(got.Served, step.want) {
+			t.Errorf("reading %d: got %v, want %v", i, got.Served, step.want)
+		}
+	}
+}
 
 func TestPortTracker(t *testing.T) {
 	var tracker portTracker

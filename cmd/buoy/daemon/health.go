@@ -9,17 +9,23 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 // healthRefreshInterval is how often the output of the checks is updated while their states do not change.
 const healthRefreshInterval = time.Second
 
 // reportHealth reports every change of a check to the node until ctx ends. Before it reports a new fault, it waits for
-// the bridge to serve the clients.
-func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, br *bridgeState) {
+// the bridge to serve the clients. It signals on reloaded when HAProxy has a new process.
+func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, br *bridgeState, reloaded chan<- struct{}) {
 	var b restartTracker
+	var lastProcess int
 	for {
 		statuses := m.Statuses()
+		if process, _ := findHAProxyState(statuses); process != 0 && process != lastProcess {
+			lastProcess = process
+			wakeup.Send(reloaded)
+		}
 		checks, detect := convertChecks(statuses)
 		hadFailed := b.failed
 		returning, dead := b.update(ctx, statuses)

@@ -44,6 +44,7 @@ func (p *parts) addHostChecks(peers *api.Peers) {
 		return nodeAPI{node: p.node, peers: peers, port: p.port}.fetchLeaderView(ctx)
 	}
 	leaderUnreached := make(chan struct{}, 1)
+	p.haproxyReloaded = make(chan struct{}, 1)
 	installation := &installationWatcher{
 		config: p.current.Load, status: leaderView, bridge: &p.bridge, leaderUnreached: leaderUnreached,
 		checks:      func() []healthcheck.Status { return p.monitor.Statuses() },
@@ -51,7 +52,7 @@ func (p *parts) addHostChecks(peers *api.Peers) {
 	}
 	connections := connectionTester{status: leaderView, dial: p.port.DialAPI, ownView: func() view.Status { return p.node.Status() }}
 	p.hostChecks = append(newHostChecks(p.current.Load, &p.certificates),
-		newInstallationCheck(installation), newConnectionCheck(connections, leaderUnreached), p.newNextStartCheck())
+		newInstallationCheck(installation, p.haproxyReloaded), newConnectionCheck(connections, leaderUnreached), p.newNextStartCheck())
 }
 
 // newHostChecks returns the checks of this machine. current returns the configuration in use. The check of the

@@ -42,9 +42,10 @@ type installationWatcher struct {
 	seen       []netip.Addr // the local addresses that have been on an interface of this machine
 }
 
-// newInstallationCheck returns the host check that runs w periodically.
-func newInstallationCheck(w *installationWatcher) *hostCheck {
-	return &hostCheck{run: w.findFaults, interval: installationInterval, confirmDelay: installationConfirmDelay}
+// newInstallationCheck returns the host check that runs w periodically, and after each signal on reloaded. A drain may follow a
+// reload of HAProxy at once, and needs the new ports.
+func newInstallationCheck(w *installationWatcher, reloaded <-chan struct{}) *hostCheck {
+	return &hostCheck{run: w.findFaults, interval: installationInterval, confirmDelay: installationConfirmDelay, wake: reloaded}
 }
 
 // findFaults returns what is wrong with the installation now.
@@ -67,7 +68,9 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 		Config: cfg, LocalAddrs: w.localAddrs, HAProxy: readHAProxy(process), Cause: cause,
 		Balancers: hostcheck.Balancers(status), BridgeInUse: status.BridgeInUse(),
 	}
-	w.reportPorts(w.ports.update(process, in.ListClientPorts, status.Holds(own)))
+	if process != 0 { // When HAProxy has died, the failover needs the ports that it had.
+		w.reportPorts(w.ports.update(process, in.ListClientPorts, status.Holds(own)))
+	}
 	found := slices.Concat(w.trackLocalAddrs(cfg), in.CompareWithCheck())
 	if plan, known := in.PlanBridge(); known {
 		found = append(found, in.CheckBridge(plan)...)
