@@ -8,16 +8,15 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
-	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // Drain takes the member called name out of service for d, which is MinDrain to MaxDrain, or until Undrain if d is 0.
 // It returns when that is committed, and does not wait for the move that may follow. Draining again replaces the end.
 //
-// Unless force is set, a drain is refused if it would leave no eligible member, if no balancer has room for an address, or if the
-// member serves clients that its successor is known to fail. Drain first waits up to 20 s for such a standby to recover. The error
-// is a *fsm.RefusedError, or a *fsm.NotLeaderError if another node must be asked. After any other error the member may be drained
-// or not.
+// Unless force is set, a drain is refused if it would leave no eligible member, or if no balancer has room for an address. It is also
+// refused if it would send clients that are served to a standby that is known to fail them, alone or together with an earlier drain
+// or leave. Drain first waits up to 20 s for such a standby to recover. The error is a *fsm.RefusedError, or a *fsm.NotLeaderError if
+// another node must be asked. After any other error the member may be drained or not.
 func (n *Node) Drain(ctx context.Context, name string, d time.Duration, force bool) error {
 	m, err := n.findMember(name)
 	switch {
@@ -28,13 +27,13 @@ func (n *Node) Drain(ctx context.Context, name string, d time.Duration, force bo
 	case d != 0 && (d < MinDrain || d > MaxDrain):
 		return fsm.Refusef("a drain for %v; allowed: %v to %v, or no time limit", d, MinDrain, MaxDrain)
 	}
-	return retryUntilStandbyServes(ctx, func() error { return n.commitDrain(ctx, m, d, force) })
+	return retryPlannedStep(ctx, isRefusedForStandbys, func() error { return n.commitDrain(ctx, m, d, force) })
 }
 
-// commitDrain validates and commits one drain at a time, so that two drains cannot rely on each other's member.
+// commitDrain validates and commits a drain.
 func (n *Node) commitDrain(ctx context.Context, m fsm.Member, d time.Duration, force bool) error {
-	n.draining.Lock()
-	defer n.draining.Unlock()
+	n.plannedStep.Lock()
+	defer n.plannedStep.Unlock()
 	if !force {
 		if err := n.callOnLoop(ctx, func(l *loop) error { return l.validateDrain(m) }); err != nil {
 			return err
@@ -57,22 +56,17 @@ func (n *Node) Undrain(ctx context.Context, name string) error {
 	return n.commitCommand(ctx, fsm.Command{Undrain: &fsm.Undrain{Member: m.ID}})
 }
 
-// validateDrain returns a refusal if no member would be eligible with m drained, or if placement has a lasting obstacle to moving an
-// address of m. A spare that is merely unavailable is no reason to refuse: the address stays on m until that spare has started.
+// validateDrain returns a refusal if no member would be eligible with m drained, or if placement has a lasting obstacle to that. A
+// spare that is merely unavailable is no reason to refuse: the address stays on m until that spare has started.
 func (l *loop) validateDrain(m fsm.Member) error {
-	if err := l.requireInformedLeader(); err != nil {
+	d, err := l.decideForPlannedStep(m.ID)
+	if err != nil {
 		return err
 	}
-	r := l.readRaft()
-	if _, drained := r.state.Drains[m.ID]; drained {
+	if _, drained := l.replica.State().Drains[m.ID]; drained {
 		return nil // only the end of the drain changes
 	}
-	d := l.decide(r)
-	s := view.Status{Addresses: make([]view.Address, len(d.Addresses))}
-	for i, a := range d.Addresses {
-		s.Addresses[i] = view.Address{IP: a.IP, Succession: view.NewSuccession(d.Successions[i])}
-	}
-	ip := s.FindObstacle(m.Name)
+	ip := findObstacle(d, m.ID)
 	isOtherEligible := slices.ContainsFunc(d.Members, func(c placement.Candidate) bool {
 		return c.Member.ID != m.ID && d.IsEligible(c.Member.ID)
 	})
@@ -84,7 +78,7 @@ func (l *loop) validateDrain(m fsm.Member) error {
 		return fsm.Refusef("with %s drained, no member would be eligible: use --force to drain it anyway; the address then stays where it is", m.Name)
 	case obstacle == placement.ObstacleFailing:
 		advice := fmt.Sprintf("; repair that first, or use --force to drain %s anyway", m.Name)
-		return fsm.Refuse(fsm.RefusedStandbysFail, "", ip.DescribeFailingStandbys(), advice)
+		return fsm.Refuse(fsm.RefusedStandbysFail, "", ip.DescribeFailingStandbys(m.Name), advice)
 	case obstacle == placement.ObstacleNoRoom && !d.Paused: // During a pause, the address stays anyway.
 		return fsm.Refusef("no other balancer has room for %s: add one, or use --force to drain %s anyway; the address then stays where it is", ip.IP, m.Name)
 	}

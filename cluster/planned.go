@@ -12,34 +12,104 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
+// This file has what a drain and a leave have in common. The leader validates these planned steps one at a time, so that none counts
+// on a member that another is taking out of service.
+
 // standbyPollInterval is the time between two attempts of a drain or a leave that waits for a standby.
 const standbyPollInterval = 100 * time.Millisecond
 
-// retryUntilStandbyServes calls attempt again as long as it is refused because no standby would serve. It returns the last
-// refusal after view.StandbyRecoveryTimeout, or when ctx ends.
-func retryUntilStandbyServes(ctx context.Context, attempt func() error) error {
+// retryPlannedStep calls attempt again as long as mayPass accepts its error. It returns the last error after
+// view.StandbyRecoveryTimeout, or when ctx ends.
+func retryPlannedStep(ctx context.Context, mayPass func(error) bool, attempt func() error) error {
 	for began := time.Now(); ; {
 		err := attempt()
-		refusal, isRefused := errors.AsType[*fsm.RefusedError](err)
-		mayPass := isRefused && refusal.Kind == fsm.RefusedStandbysFail
-		if !mayPass || time.Since(began) >= view.StandbyRecoveryTimeout || clock.Sleep(ctx, standbyPollInterval) != nil {
+		if !mayPass(err) || time.Since(began) >= view.StandbyRecoveryTimeout || clock.Sleep(ctx, standbyPollInterval) != nil {
 			return err
 		}
 	}
 }
 
-// checkMayLeave returns a refusal if this node serves clients that its successor would fail. It first waits for the standbys to
-// recover, and tells progress about that.
+// isRefusedForStandbys reports whether err says that no standby would serve.
+func isRefusedForStandbys(err error) bool {
+	refusal, isRefused := errors.AsType[*fsm.RefusedError](err)
+	return isRefused && refusal.Kind == fsm.RefusedStandbysFail
+}
+
+// decideForPlannedStep returns the Decision by which a drain or a leave of the member id is validated. It returns errNotYet while
+// another member has just been allowed to leave, and its report does not show that yet.
+func (l *loop) decideForPlannedStep(id string) (placement.Decision, error) {
+	if err := l.requireInformedLeader(); err != nil {
+		return placement.Decision{}, err
+	}
+	t, d := l.lead, l.decide(l.readRaft())
+	if t.leaver != id && d.IsEligible(t.leaver) && time.Since(t.leaveAllowedAt) < probeAnswerLifetime {
+		return d, errNotYet
+	}
+	return d, nil
+}
+
+// findObstacle returns the address that speaks most against taking the member id out of service, as the status words it.
+func findObstacle(d placement.Decision, id string) view.Address {
+	ip, succession := d.FindObstacle(id)
+	return view.Address{IP: ip, Succession: view.NewSuccession(succession)}
+}
+
+// checkMayLeave returns a refusal if the leave of this node would send clients that are served to a standby that fails them. It first
+// waits for the standbys to recover, and tells progress about that.
 func (n *Node) checkMayLeave(ctx context.Context, progress func(string)) error {
 	announceWait := sync.OnceFunc(func() { progress("waiting for a standby to recover") })
-	return retryUntilStandbyServes(ctx, func() error {
-		s := n.Status()
-		ip := s.FindObstacle(s.Self)
-		if ip.Succession.Obstacle != placement.ObstacleFailing {
-			return nil
+	announceElection := sync.OnceFunc(func() { progress("waiting for the cluster to elect a leader") })
+	return retryPlannedStep(ctx, func(err error) bool { return err != nil }, func() error {
+		err := n.askLeaderToAllowLeave(ctx)
+		if isRefusedForStandbys(err) {
+			announceWait()
+		} else if err != nil {
+			announceElection()
 		}
-		announceWait()
-		fact := s.Self + " cannot leave, and nothing was changed: " + ip.DescribeFailingStandbys()
-		return fsm.Refuse(fsm.RefusedStandbysFail, "", fact, ip.AdviseOnFailingStandbys())
+		return err
 	})
+}
+
+// askLeaderToAllowLeave returns the leader's answer to a fsm.RequestMayLeave for this node.
+func (n *Node) askLeaderToAllowLeave(ctx context.Context) error {
+	self := n.cfg.Member
+	err := n.allowLeave(ctx, self.ID)
+	if leader, ok := errors.AsType[*fsm.NotLeaderError](err); ok && leader.Address != "" {
+		_, err = n.cfg.Peers.Do(ctx, leader.ID, leader.Address, fsm.Request{Kind: fsm.RequestMayLeave, Member: self.ID})
+	}
+	if refusal, isRefused := errors.AsType[*fsm.RefusedError](err); isRefused && refusal.Kind == "" {
+		return validateLeave(n.published.Load().decision, self) // A leader of an older release does not know the request.
+	}
+	return err
+}
+
+// allowLeave returns nil if the member with this name or ID may leave, at the leader. That member must then report at once that it is
+// leaving.
+func (n *Node) allowLeave(ctx context.Context, member string) error {
+	m, err := n.findMember(member)
+	if err != nil {
+		return err
+	}
+	n.plannedStep.Lock()
+	defer n.plannedStep.Unlock()
+	return n.callOnLoop(ctx, func(l *loop) error {
+		d, err := l.decideForPlannedStep(m.ID)
+		if err == nil {
+			err = validateLeave(d, m)
+		}
+		if err == nil {
+			l.lead.leaver, l.lead.leaveAllowedAt = m.ID, time.Now()
+		}
+		return err
+	})
+}
+
+// validateLeave returns a refusal if clients that are served would fail without m.
+func validateLeave(d placement.Decision, m fsm.Member) error {
+	ip := findObstacle(d, m.ID)
+	if ip.Succession.Obstacle != placement.ObstacleFailing {
+		return nil
+	}
+	fact := m.Name + " cannot leave, and nothing was changed: " + ip.DescribeFailingStandbys(m.Name)
+	return fsm.Refuse(fsm.RefusedStandbysFail, "", fact, ip.AdviseOnFailingStandbys())
 }

@@ -37,6 +37,7 @@ const (
 	RequestPause    RequestKind = "pause"
 	RequestResume   RequestKind = "resume"
 	RequestRemove   RequestKind = "remove"
+	RequestMayLeave RequestKind = "may-leave" // A member asks this before it begins to leave. It changes nothing.
 )
 
 // RequestLimits says how long the leader may work on a request of each kind.
@@ -46,5 +47,6 @@ var RequestLimits = map[RequestKind]time.Duration{
 	RequestUndrain:  5 * time.Second,
 	RequestPause:    10 * time.Second, // A write may be waiting for its answer.
 	RequestResume:   5 * time.Second,
+	RequestMayLeave: 5 * time.Second,
 	RequestRemove:   50 * time.Second, // The cloud may have to move the address first.
 }

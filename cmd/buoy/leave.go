@@ -21,27 +21,33 @@ func newLeaveCommand(g *globals) *cobra.Command {
 refused if no other balancer can take over and serve the clients, or if the others would lose their
 quorum. The daemon keeps running, ready for "buoy join". For maintenance, use "buoy drain" instead.`,
 		Example: `  buoy leave && systemctl disable --now buoy`,
-		RunE: g.onMember(func(cmd *cobra.Command, _ []string, client *api.Local, before view.Status) error {
-			if err := checkMayLeave(cmd.Context(), cmd.ErrOrStderr(), client.Status); err != nil {
-				return err
-			}
-			if err := client.Leave(cmd.Context(), output.Steps(cmd.ErrOrStderr())); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s has left cluster %s\n", before.Self, before.Cluster)
-			// The daemon now starts again as a new node. Wait for that, so that the next command reaches the daemon. A timeout is no
-			// error, because the node has left in any case.
-			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
-			defer cancel()
-			_, _ = api.AwaitStatus(ctx, client.Status, func(s view.Status) string {
-				if s.Raft.Voters > 0 {
-					return "still a member"
-				}
-				return ""
-			})
-			return nil
-		}),
+		RunE:    g.onMember(runLeave),
 	}
+}
+
+func runLeave(cmd *cobra.Command, _ []string, client *api.Local, _ view.Status) error {
+	before, err := waitOutObstacles(cmd.Context(), cmd.ErrOrStderr(), client.Status, findLeaveObstacle)
+	if err != nil {
+		return fmt.Errorf("this node cannot leave, and nothing was changed: %w", err)
+	}
+	if err := client.Leave(cmd.Context(), output.Steps(cmd.ErrOrStderr())); err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s has left cluster %s\n", before.Self, before.Cluster)
+	for _, line := range before.DescribeLosses(before.Self, "sudo buoy join "+before.PartnerOf(before.Self).Address) {
+		fmt.Fprintln(cmd.OutOrStdout(), line)
+	}
+	// The daemon now starts again as a new node. Wait for that, so that the next command reaches the daemon. A timeout is no
+	// error, because the node has left in any case.
+	ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
+	defer cancel()
+	_, _ = api.AwaitStatus(ctx, client.Status, func(s view.Status) string {
+		if s.Raft.Voters > 0 {
+			return "still a member"
+		}
+		return ""
+	})
+	return nil
 }
 
 func newRemoveCommand(g *globals) *cobra.Command {

@@ -96,16 +96,8 @@ func findMembershipObstacle(s view.Status) obstacle {
 	return obstacle{}
 }
 
-// checkMayLeave returns an error if the status shows that this node cannot leave. The daemon would find out most
-// reasons only after it has handed over.
-func checkMayLeave(ctx context.Context, progress io.Writer, get statusFunc) error {
-	if _, err := waitOutObstacles(ctx, progress, get, findLeaveObstacle); err != nil {
-		return fmt.Errorf("this node cannot leave, and nothing was changed: %w", err)
-	}
-	return nil
-}
-
-// findLeaveObstacle returns why this node cannot leave, if s shows a reason.
+// findLeaveObstacle returns why this node cannot leave, if s shows a reason. The daemon would find out most reasons only after it has
+// handed over.
 func findLeaveObstacle(s view.Status) obstacle {
 	own, _ := s.Own()
 	voters, up := s.Raft.Voters-1, s.Raft.Quorum+s.Raft.Tolerates-1 // without this node, if it votes
@@ -147,7 +139,7 @@ func newNoSpareObstacle(ip view.Address) obstacle {
 // newFailingObstacle returns the obstacle that the standbys are known to fail the clients of ip. advice follows that fact.
 func newFailingObstacle(ip view.Address, advice string) obstacle {
 	return obstacle{
-		text:    ip.DescribeFailingStandbys() + advice,
+		text:    ip.DescribeFailingStandbys(ip.Succession.From) + advice,
 		awaited: "a standby to recover: " + ip.Succession.Reason, timeout: view.StandbyRecoveryTimeout,
 	}
 }

@@ -27,6 +27,8 @@ type Succession struct {
 	// there is none.
 	Obstacle placement.Obstacle `json:"obstacle,omitempty"`
 	Reason   string             `json:"reason,omitempty"`
+	// Loss says what the clients of From may lose on To. It is missing if they are not known to lose anything.
+	Loss string `json:"loss,omitempty"`
 }
 
 // NewSuccession returns the status entry for placement's answer.
@@ -42,6 +44,9 @@ func NewSuccession(answer placement.Succession) *Succession {
 	if len(answer.Targets) > 0 {
 		s.To = answer.Targets[0]
 	}
+	if answer.Loss.Code != "" {
+		s.Loss = answer.Loss.String()
+	}
 	return s
 }
 
@@ -56,31 +61,50 @@ func (s *Status) AddSuccessions(all []placement.Succession) {
 	}
 }
 
-// obstaclesBySeverity lists the obstacles from the least to the most lasting.
-var obstaclesBySeverity = []placement.Obstacle{
-	placement.ObstacleUnchecked, placement.ObstacleUnavailable, placement.ObstacleFailing, placement.ObstacleNoRoom,
-}
-
 // FindObstacle returns the address of member that has the most lasting obstacle to a planned move. The Succession of the result is
 // never nil, and has no Obstacle if nothing speaks against moving all addresses of member.
 func (s Status) FindObstacle(member string) Address {
-	severity := func(ip Address) int { return slices.Index(obstaclesBySeverity, ip.Succession.Obstacle) }
 	worst := Address{Succession: &Succession{}}
 	for _, ip := range s.Addresses {
 		// A leader of an older release sends only Next. During a move, Next says nothing about the member that the address leaves.
 		if ip.Succession == nil && s.Raft.Leader != "" && s.Next == nil && ip.Moving == nil {
 			ip.Succession = &Succession{From: ip.Holder, Obstacle: placement.ObstacleNoRoom}
 		}
-		if ip.Succession != nil && ip.Succession.From == member && severity(ip) > severity(worst) {
+		if ip.Succession != nil && ip.Succession.From == member && ip.Succession.Obstacle.IsWorseThan(worst.Succession.Obstacle) {
 			worst = ip
 		}
 	}
 	return worst
 }
 
-// DescribeFailingStandbys returns the fact that the standbys would fail the clients of ip, with their faults.
-func (ip Address) DescribeFailingStandbys() string {
+// DescribeFailingStandbys returns the fact that the standbys would fail the clients of ip if member were out of service, with their
+// faults.
+func (ip Address) DescribeFailingStandbys(member string) string {
+	if from := ip.Succession.From; from != member {
+		return fmt.Sprintf("%s is giving up %s, and no standby but %s can serve its clients, because %s", from, ip.IP, member, ip.Succession.Reason)
+	}
 	return fmt.Sprintf("no standby can serve the clients of %s, because %s", ip.IP, ip.Succession.Reason)
+}
+
+// DescribeLosses returns a line for each address whose clients may lose something when member goes out of service, with the way back.
+// rejoin is the command that puts the member into service again. During a pause, the lines say what would happen after it.
+func (s Status) DescribeLosses(member, rejoin string) (lines []string) {
+	for _, ip := range s.Addresses {
+		next := ip.Succession
+		if next == nil || next.From != member || next.To == "" {
+			continue
+		}
+		switch resume := fmt.Sprintf(`"buoy resume" would move %s to %s`, ip.IP, next.To); {
+		case s.Paused != nil && next.Loss == "":
+			lines = append(lines, resume)
+		case s.Paused != nil:
+			lines = append(lines, fmt.Sprintf("%s, although %s. To keep the address on %s, first run: %s", resume, next.Loss, member, rejoin))
+		case next.Loss != "":
+			const format = "%s, so clients of %s may get errors. If they do, get the address back: %s && %s"
+			lines = append(lines, fmt.Sprintf(format, next.Loss, ip.IP, rejoin, s.formatTransferCommand(ip, member)))
+		}
+	}
+	return lines
 }
 
 // AdviseOnFailingStandbys returns the advice that follows DescribeFailingStandbys when a member may not leave.

@@ -13,6 +13,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"golang.org/x/term"
 
@@ -41,6 +42,21 @@ var contextErrors = strings.NewReplacer(context.DeadlineExceeded.Error(), "timed
 // Progress prints one step of a command that takes a while, or a warning.
 func Progress(w io.Writer, format string, args ...any) {
 	Entry(w, "buoy: ", fmt.Sprintf(format, args...))
+}
+
+// IfSlow calls announce after delay, unless the returned function is called first. The caller calls that function when its wait is
+// over, and before it prints anything.
+func IfSlow(delay time.Duration, announce func()) (end func()) {
+	printed := make(chan struct{})
+	slow := time.AfterFunc(delay, func() {
+		announce()
+		close(printed)
+	})
+	return func() {
+		if !slow.Stop() {
+			<-printed // The notice must be complete before the caller prints more.
+		}
+	}
 }
 
 // Entry prints text beside its label. It removes control characters, because an error may quote a file or its name. On a

@@ -11,6 +11,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/bridge"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/examples"
 	"github.com/buoy-lb/buoy/internal/atomicfile"
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -73,16 +74,7 @@ func (e *unitError) Unwrap() error { return e.err }
 // printIfSlow prints what the command waits for, unless the returned function is called within noticeDelay. The caller calls
 // that function when the wait is over, and before it prints anything.
 func (s *Setup) printIfSlow(format string, args ...any) func() {
-	printed := make(chan struct{})
-	slow := time.AfterFunc(noticeDelay, func() {
-		fmt.Fprintf(s.Terminal.Out, "  "+format+"\n", args...)
-		close(printed)
-	})
-	return func() {
-		if !slow.Stop() {
-			<-printed // The notice must be complete before the caller prints more.
-		}
-	}
+	return output.IfSlow(noticeDelay, func() { fmt.Fprintf(s.Terminal.Out, "  "+format+"\n", args...) })
 }
 
 // grantLayer2Rights installs the systemd drop-in that lets the daemon change the addresses of this machine.
