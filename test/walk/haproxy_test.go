@@ -1,6 +1,7 @@
 package walk
 
 import (
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -17,10 +18,14 @@ var (
 	backendSizes = map[string]int{"web": 900, "api": 100}
 )
 
+// shopPort is a second port of the site. buoy.yaml lists it only if the shape says so.
+const shopPort = 8443
+
 // haproxyHistory is what the check of one HAProxy remembers.
 type haproxyHistory struct {
-	backends map[string]backendHistory
-	usedAt   time.Time // when a client last came
+	backends  map[string]backendHistory
+	usedAt    time.Time // when a client last came
+	usedPorts []uint16  // at which it has served clients since its daemon started
 }
 
 type backendHistory struct {
@@ -31,7 +36,7 @@ type backendHistory struct {
 
 // forgetClients deletes what a daemon that has just started cannot know.
 func (h *haproxyHistory) forgetClients() {
-	h.usedAt = time.Time{}
+	h.usedAt, h.usedPorts = time.Time{}, nil
 	for name, b := range h.backends {
 		b.missedAt = time.Time{}
 		h.backends[name] = b
@@ -119,7 +124,16 @@ func (m *machine) answering() *machine {
 
 // wouldServe reports whether all clients would get their answers if the machine had an address. m may be nil.
 func (m *machine) wouldServe() bool {
-	return m.wouldServeSome() && m.isBalancer() && m.answering().countBroken() == 0
+	return m.wouldServeSome() && m.isBalancer() && m.wouldAnswerAll()
+}
+
+// wouldAnswerAll reports whether all clients that arrive at the machine would get their answers.
+func (m *machine) wouldAnswerAll() bool {
+	at := m.answering()
+	if at == nil || (m.listsShopPort && at.lacksShopPort) {
+		return false
+	}
+	return at.countBroken() == 0 && !at.failsAllRequests()
 }
 
 // wouldServeSome reports whether any client would get an answer if the machine had an address. m may be nil.
@@ -142,8 +156,10 @@ func (s *site) reportHealth() {
 		}
 		var checks []fsm.Check
 		var bridge *fsm.Bridge
+		var ports *fsm.ClientPorts
 		var returning bool
 		s.locked(func() {
+			ports = m.listClientPorts()
 			checks = []fsm.Check{m.checkHAProxy(), m.checkSide()}
 			returning = !m.haproxyDead && m.isHAProxyGone()
 			if target := m.bridgeTarget(); target != nil {
@@ -151,8 +167,27 @@ func (s *site) reportHealth() {
 			}
 		})
 		m.daemon.SetBridge(bridge)
+		m.daemon.SetClientPorts(ports)
 		m.daemon.SetHealth(checks, returning)
 	}
+}
+
+// listClientPorts returns what the daemon reads from haproxy.cfg.
+func (m *machine) listClientPorts() *fsm.ClientPorts {
+	if m.isOther {
+		return nil
+	}
+	ports := &fsm.ClientPorts{Served: [][2]uint16{{80, 80}}}
+	if !m.lacksShopPort {
+		ports.Served = append(ports.Served, [2]uint16{shopPort, shopPort})
+	}
+	for _, served := range ports.Served {
+		if m.holdsAny() && !slices.Contains(m.haproxy.usedPorts, served[0]) {
+			m.haproxy.usedPorts = append(m.haproxy.usedPorts, served[0])
+		}
+	}
+	ports.Used = m.haproxy.usedPorts
+	return ports
 }
 
 func (m *machine) checkSide() fsm.Check {
@@ -167,7 +202,10 @@ func (m *machine) checkSide() fsm.Check {
 func (m *machine) checkHAProxy() fsm.Check {
 	const softWeight = -20
 	down := m.isHAProxyDown()
-	service := &fsm.Service{SoftWeight: softWeight, Lowered: true}
+	service := &fsm.Service{SoftWeight: softWeight, Lowered: true, BackendCount: len(backends)}
+	if m.replacedBackend == fsm.BackendAbsent { // The remaining backend has taken over its clients.
+		service.BackendCount--
+	}
 	c := fsm.Check{Name: "haproxy", Known: true, OK: true, NoServer: !down && m.countBroken() == len(backends), Service: service}
 	visited := m.holdsAny() && m.isReachedByClients() && !down
 	for _, name := range backends {
@@ -205,6 +243,9 @@ func (m *machine) addRequestFaults(service *fsm.Service, visited bool) {
 		port.State, port.Proven, port.Missed, port.Failing = fsm.BackendBroken, true, true, true
 	}
 	service.Backends = append(service.Backends, port)
+	if m.listsShopPort && !m.lacksShopPort {
+		service.Backends = append(service.Backends, fsm.Backend{Name: fmt.Sprint("port ", shopPort), Port: true, State: fsm.BackendWorks})
+	}
 
 	service.Certificate, service.ExpiredCertificates = fsm.CertificateValid, new(0)
 	if m.certificateExpired {
@@ -240,6 +281,8 @@ func (m *machine) checkBackend(name string, visited bool) fsm.Backend {
 		b.State = fsm.BackendUnknown
 	case m.inMaintenance:
 		b.State = fsm.BackendShut
+	case name == "web" && m.replacedBackend != "":
+		b.State = m.replacedBackend
 	case history.broken:
 		b.State, b.Missed = fsm.BackendBroken, now.Sub(history.missedAt) < 2*time.Minute
 		b.Failing = b.Missed

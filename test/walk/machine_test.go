@@ -78,6 +78,10 @@ type faults struct {
 	certificateExpired bool // that of the site
 	hasPlaceholder     bool // HAProxy also has a valid certificate that no client wants
 
+	lacksShopPort bool // HAProxy has no frontend on shopPort
+	// replacedBackend, unless "", is the state of the backend web, whose clients another backend serves.
+	replacedBackend fsm.BackendState
+
 	noResolver bool // it gets no connection to the API
 	badToken   bool
 	readOnly   bool // its token may only read

@@ -49,6 +49,8 @@ type shape struct {
 	moveAfter  time.Duration // with the bridge; 5 s if it is 0
 	// weighted gives the check of HAProxy a weight, so that its failure is no FAULT.
 	weighted bool
+	// listsShopPort says that clients use shopPort, and that each balancer that has it lists it in `ports`.
+	listsShopPort bool
 	// previous names the machines that run the previous release.
 	previous []string
 	// prepare, unless nil, changes the site before the first daemon starts.

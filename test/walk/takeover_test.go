@@ -19,6 +19,8 @@ type standbyFault struct {
 	needsClients bool
 	// isMinor says that buoy cannot know that the fault affects most clients, so it does not stop an operator or a weighted check.
 	isMinor bool
+	// isMissingPort says that the fault is a port that clients use, which stops a weighted check but no operator.
+	isMissingPort bool
 }
 
 func setting(change func(*faults)) func(*machine) { return func(m *machine) { m.setFaults(change) } }
@@ -34,6 +36,7 @@ var standbyFaults = []standbyFault{
 	{name: "small backend down", cause: func(m *machine) { m.setBackends(true, "api") }, isMinor: true},
 	{name: "servers in maintenance", cause: setting(func(f *faults) { f.inMaintenance = true })},
 	{name: "closed port", cause: setting(func(f *faults) { f.portClosed = true })},
+	{name: "missing port", cause: setting(lacksShopPort), isMissingPort: true},
 	{name: "only errors", cause: setting(func(f *faults) { f.onlyErrors = true }), needsClients: true},
 	{name: "expired certificate", cause: setting(func(f *faults) { f.certificateExpired = true })},
 	{name: "expired beside a valid one", cause: setting(func(f *faults) { f.certificateExpired, f.hasPlaceholder = true, true }), isMinor: true},
@@ -83,6 +86,15 @@ var waysToMove = []struct {
 	{"leave", false, func(c takeover) {
 		c.takePlannedStep(func() error { return c.first.daemon.Leave(c.t.Context()) })
 	}},
+	{"advice", false, func(c takeover) {
+		c.whileServed(func() {
+			c.mustRequest(fsm.RequestTransfer, c.first) // The status then offers to follow the priorities again.
+			c.advance(settle)
+			if advised := c.findAdvisedTransfer(); advised != nil {
+				c.mustRequest(fsm.RequestTransfer, advised)
+			}
+		})
+	}},
 	{"bridge", true, func(c takeover) {
 		c.whileServed(func() {
 			c.first.setFaults(haproxyDies)
@@ -98,7 +110,8 @@ func TestSimNoMoveToAFaultyStandby(t *testing.T) {
 			t.Run(way.name+"/"+fault.name, func(t *testing.T) {
 				t.Parallel()
 				for _, priorities := range [][]int{{100, 100, 100}, {200, 100, 100}} {
-					withSite(t, shape{priorities: priorities, bridge: way.bridge, moveTime: 3 * time.Second}, func(s *site) {
+					layout := shape{priorities: priorities, bridge: way.bridge, moveTime: 3 * time.Second, listsShopPort: fault.isMissingPort}
+					withSite(t, layout, func(s *site) {
 						c := newTakeover(s, fault)
 						began := time.Now()
 						way.play(c)
@@ -136,15 +149,15 @@ func newTakeover(s *site, fault standbyFault) takeover {
 }
 
 // whileServed calls do, and records a failure if any client is not served meanwhile.
-func (c takeover) whileServed(do func()) {
-	c.onStep = func() {
-		if !c.allClientsServed() {
-			c.failf("clients are not served: %s", c.describe())
-			c.onStep = nil
+func (s *site) whileServed(do func()) {
+	s.onStep = func() {
+		if !s.allClientsServed() {
+			s.failf("clients are not served: %s", s.describe())
+			s.onStep = nil
 		}
 	}
 	do()
-	c.onStep = nil
+	s.onStep = nil
 }
 
 // withoutHealthyStandby calls do while only the faulty standby could take over, and expects the holder to stay and to lead. It does
@@ -170,12 +183,14 @@ func (c takeover) takePlannedStep(step func() error) {
 		c.await(2*time.Minute, func() bool { return len(done) > 0 })
 		return <-done
 	}
-	c.withoutHealthyStandby(func() {
-		err := run()
-		if _, isRefused := errors.AsType[*fsm.RefusedError](err); !isRefused || !strings.Contains(err.Error(), c.faulty.member.Name) {
-			c.failf("got %v, want a refusal that names %v", err, c.faulty)
-		}
-	})
+	if !c.fault.isMissingPort {
+		c.withoutHealthyStandby(func() {
+			err := run()
+			if _, isRefused := errors.AsType[*fsm.RefusedError](err); !isRefused || !strings.Contains(err.Error(), c.faulty.member.Name) {
+				c.failf("got %v, want a refusal that names %v", err, c.faulty)
+			}
+		})
+	}
 	c.whileServed(func() {
 		if err := run(); err != nil {
 			c.failf("with a healthy standby: %v", err)

@@ -15,7 +15,7 @@ import (
 )
 
 func init() {
-	playedHistories = slices.Concat(allHistories(), recoveries, witnessRecoveries, slowDisks, poorMachines, clientPaths)
+	playedHistories = slices.Concat(allHistories(), recoveries, witnessRecoveries, slowDisks, poorMachines, clientPaths, standbys)
 }
 
 // TestSimHistories plays the histories on the shapes that TestHistories leaves out.
@@ -85,6 +85,18 @@ func fromEnvironment(t *testing.T, name string, otherwise uint64) uint64 {
 func TestSimAllRules(t *testing.T) {
 	forSeeds(t, 28, func(t *testing.T, seed uint64, random *rand.Rand) {
 		withSite(t, drawShape(seed, random), func(s *site) { newWalk(s, random).run() })
+	})
+}
+
+// TestFaultThatFollowsAnother shuts a preferred member's firewall just as its HAProxy returns. All probes until then were answered, so
+// the address moves there, and the judge must not blame buoy for that.
+func TestFaultThatFollowsAnother(t *testing.T) {
+	withSite(t, shape{priorities: []int{100, 110, 90}, prepare: func(s *site) { s.lb(2).haproxyDead = true }}, func(s *site) {
+		newJudge(s)
+		s.advance(2 * detectionTime)
+		s.lb(2).setFaults(func(f *faults) { *f = faults{public: firewallShut} })
+		s.wantHolder(s.lb(2), 3*time.Second)
+		s.advance(stepInterval)
 	})
 }
 

@@ -119,6 +119,10 @@ func (d daemon) SetHealth(checks []host.Check, returning bool) {
 
 func (d daemon) SetBridge(b *host.Bridge) { d.node.SetBridge(convert[*fsm.Bridge](b)) }
 
+func (d daemon) SetClientPorts(ports *host.ClientPorts) {
+	d.node.SetClientPorts(convert[*fsm.ClientPorts](ports))
+}
+
 func (d daemon) PeerGone(id string) { d.node.PeerGone(id) }
 
 func (d daemon) StopWatching() {

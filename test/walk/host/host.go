@@ -23,6 +23,7 @@ import (
 type (
 	Bridge         = fsm.Bridge
 	Check          = fsm.Check
+	ClientPorts    = fsm.ClientPorts
 	Contact        = fsm.Contact
 	Event          = fsm.Event
 	LostAnswer     = fsm.LostAnswer
@@ -106,6 +107,7 @@ type Daemon interface {
 
 	SetHealth(checks []Check, returning bool)
 	SetBridge(b *Bridge)
+	SetClientPorts(ports *ClientPorts)
 	// StopWatching reloads the configuration with `outside: false`.
 	StopWatching()
 	PeerGone(id string)
