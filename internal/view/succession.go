@@ -101,7 +101,7 @@ func (s Status) DescribeLosses(member, rejoin string) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s, although %s. To keep the address on %s, first run: %s", resume, next.Loss, member, rejoin))
 		case next.Loss != "":
 			const format = "%s, so clients of %s may get errors. If they do, get the address back: %s && %s"
-			lines = append(lines, fmt.Sprintf(format, next.Loss, ip.IP, rejoin, s.formatTransferCommand(ip, member)))
+			lines = append(lines, fmt.Sprintf(format, next.Loss, ip.IP, rejoin, string(s.formatTransferCommand(ip, member))))
 		}
 	}
 	return lines

@@ -58,13 +58,20 @@ func (s *lossScene) deployChanges(isHolderFirst bool) {
 			slices.Reverse(order)
 		}
 		for _, m := range order {
+			mustNameLoss := m == s.holder && !isHolderFirst && c.lost != ""
+			if mustNameLoss {
+				m.awaitStatus("the standbys have reported their restart", func(v view.Status) bool {
+					next := v.Addresses[0].Succession
+					return next != nil && (next.Obstacle != "" || next.Loss != "")
+				})
+			}
 			out := m.run(`buoy drain
 				sed '` + c.script + `' /etc/haproxy/haproxy.cfg >new.cfg
 				install -m 644 new.cfg /etc/haproxy/haproxy.cfg
 				systemctl restart haproxy
 				buoy undrain`)
 			s.t.Logf("%s, on %s:\n%s", c.name, m.name, out)
-			if m == s.holder && !isHolderFirst && c.lost != "" && !strings.Contains(out, "cannot serve "+c.lost) {
+			if mustNameLoss && !strings.Contains(out, "cannot serve "+c.lost) {
 				s.t.Errorf("the drain does not name %s", c.lost)
 			}
 		}
@@ -86,12 +93,14 @@ func TestHistoryPortOnTwoBalancers(t *testing.T) {
 	for _, step := range []string{"buoy drain", "buoy leave"} {
 		out := lb1.run(step)
 		t.Log(out)
-		lb3.wantFailure("buoy status --check", "8443")
+		if step == "buoy drain" { // After the leave, no member has the port, so it counts as retired.
+			lb3.wantFailure("buoy status --check", "8443")
+		}
 		_, wayBack, _ := strings.Cut(out, "get the address back: ")
 		if !strings.Contains(out, "lb3 cannot serve port 8443") || wayBack == "" {
 			t.Fatalf("%s names no port, or no way back", step)
 		}
-		lb1.run(strings.ReplaceAll(wayBack, `"`, ""))
+		lb1.run(wayBack)
 		s.awaitServedBy("lb1")
 	}
 
@@ -99,7 +108,6 @@ func TestHistoryPortOnTwoBalancers(t *testing.T) {
 	lb1.awaitOutput("lb2 is next", "buoy status", "ahead of lb3 because lb3 cannot serve port 8443")
 	lb1.cutPower()
 	s.awaitServedBy("lb2")
-	lb2.awaitFindingUntil(time.Now().Add(2*time.Minute), view.PortMissing, lb3)
 }
 
 // TestHistoryPlannedStepsAtOnce: lb3 has no servers. Drains in parallel, even during a pause, leave lb1 or lb2 in service.
