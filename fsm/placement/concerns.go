@@ -162,7 +162,8 @@ func (p *placer) listBalancerConcerns(addr Address, holder, standby Candidate) (
 		})
 	}
 	if len(further) > 0 { // A machine may have a further port on purpose.
-		all.add(concern{kind: lacksFurtherPorts, loss: mayLoseSome, weight: int64(len(further)), why: standby.describeLack(fsm.ListBackends(further))})
+		why := standby.describeLack(fsm.ListBackends(further))
+		all.add(concern{kind: lacksFurtherPorts, loss: mayLoseSome, weight: int64(len(further)), why: why})
 	}
 	return all
 }

@@ -81,7 +81,8 @@ func (s Status) FindObstacle(member string) Address {
 // faults.
 func (ip Address) DescribeFailingStandbys(member string) string {
 	if from := ip.Succession.From; from != member {
-		return fmt.Sprintf("%s is giving up %s, and no standby but %s can serve its clients, because %s", from, ip.IP, member, ip.Succession.Reason)
+		const format = "%s is giving up %s, and no standby but %s can serve its clients, because %s"
+		return fmt.Sprintf(format, from, ip.IP, member, ip.Succession.Reason)
 	}
 	return fmt.Sprintf("no standby can serve the clients of %s, because %s", ip.IP, ip.Succession.Reason)
 }

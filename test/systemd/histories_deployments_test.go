@@ -50,9 +50,9 @@ func (s *lossScene) deployChanges(isHolderFirst bool) {
 	client := startPollingClient(s.t, s.deliver)
 	for _, c := range changes {
 		s.awaitRest()
-		s.holder.awaitStatus("clients use the backend", func(v view.Status) bool {
-			return !strings.HasPrefix(c.lost, "backend ") || strings.Contains(s.holder.run("buoy status --json"), `"`+c.lost[len("backend "):]+`"`)
-		})
+		if backend, isBackend := strings.CutPrefix(c.lost, "backend "); isBackend {
+			s.holder.awaitOutput("clients use the old backend", "buoy status --json", `"name": "`+backend+`"`)
+		}
 		order := append(slices.DeleteFunc(slices.Clone(s.machines), func(m *machine) bool { return m == s.holder }), s.holder)
 		if isHolderFirst {
 			slices.Reverse(order)
