@@ -34,6 +34,7 @@ const (
 	lacksFurtherPorts
 	expiredCertificates
 	addressIsElsewhere
+	otherUnanswered
 	wasCutOff
 	losesProbes
 	unprovenReach
@@ -106,10 +107,13 @@ func (p *placer) listNetworkConcerns(addr Address, standby Candidate) (all conce
 
 	// A floating IP can be probed only on its holder, so nothing can show that a standby has recovered from this fault.
 	silentAt, wasSilent := addr.SilentAt[standby.displayName()], standby.newReason(fsm.ReasonWasSilent)
-	if p.now.Sub(silentAt) < recentSymptomWindow {
+	switch {
+	case p.now.Sub(silentAt) < recentSymptomWindow:
 		all.add(concern{kind: recentlyUnanswered, prevents: plannedMove, loss: mayLoseSome, weight: silentAt.UnixMilli(), why: wasSilent})
-	} else if p.wasUnansweredAt(addr, standby) {
+	case !silentAt.IsZero():
 		all.add(concern{kind: onceUnanswered, prevents: weightedMove, weight: silentAt.UnixMilli(), why: wasSilent})
+	case p.wasAnyUnansweredAt(standby) && p.countAddresses(standby, false) == 0:
+		all.add(concern{kind: otherUnanswered, prevents: weightedMove, why: wasSilent})
 	}
 
 	mayNotBeReached := standby.newReason(fsm.ReasonMayNotBeReached)
@@ -134,7 +138,8 @@ func (p *placer) listBalancerConcerns(addr Address, holder, standby Candidate) (
 	prevents := plannedMove.onlyIf(!atHolder.Dead)
 	switch {
 	case atStandby.Dead, atStandby.Empty && !atHolder.Empty: // A site that only redirects has no servers anywhere.
-		all.add(concern{kind: servesNothing, prevents: prevents, loss: losesAll, why: standby.describeLack(anyRequest)})
+		weight := int64(boolToInt(atStandby.Dead))
+		all.add(concern{kind: servesNothing, prevents: prevents, loss: losesAll, weight: weight, why: standby.describeLack(anyRequest)})
 	case standby.isStopped(): // Only clients could show that its rules have been corrected since, so a rescue may try it.
 		all.add(concern{kind: findsNoBackend, prevents: prevents, loss: losesSome, why: standby.describeLack(anyRequest)})
 	case standby.hasLostAllServers():
@@ -248,6 +253,11 @@ func (all concerns) find(kind concernKind) concern {
 // has reports whether there is a concern of any of these kinds.
 func (all concerns) has(kinds ...concernKind) bool {
 	return slices.ContainsFunc(all, func(c concern) bool { return slices.Contains(kinds, c.kind) })
+}
+
+// awaitChecks reports whether it is too early to tell if the standby would serve most clients.
+func (all concerns) awaitChecks() bool {
+	return slices.ContainsFunc(all, func(c concern) bool { return c.awaitsChecks })
 }
 
 // worstLoss returns the most that clients would lose on the standby.

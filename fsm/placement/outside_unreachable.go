@@ -55,13 +55,10 @@ func (p *placer) matchesReachability(addr Address, candidate Candidate, matches 
 	})
 }
 
-// wasUnansweredAt reports whether addr was moved away from standby because the floating IP did not answer there, although the
-// machine had no other known fault. While the standby holds no address, such a failure of any other floating IP also counts.
-func (p *placer) wasUnansweredAt(addr Address, standby Candidate) bool {
-	return slices.ContainsFunc(p.Addresses, func(each Address) bool {
-		_, wasUnanswered := each.SilentAt[standby.displayName()]
-		return wasUnanswered && (each.IP == addr.IP || p.countAddresses(standby, false) == 0)
-	})
+// wasAnyUnansweredAt reports whether any address was moved away from standby because the floating IP did not answer there, although
+// the machine had no other known fault.
+func (p *placer) wasAnyUnansweredAt(standby Candidate) bool {
+	return slices.ContainsFunc(p.Addresses, func(each Address) bool { return !each.SilentAt[standby.displayName()].IsZero() })
 }
 
 // hasJustLeftUnreachable reports whether the last move of addr was a recent one away from standby, which clients could not reach.
