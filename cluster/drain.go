@@ -27,18 +27,20 @@ func (n *Node) Drain(ctx context.Context, name string, d time.Duration, force bo
 	case d != 0 && (d < MinDrain || d > MaxDrain):
 		return fsm.Refusef("a drain for %v; allowed: %v to %v, or no time limit", d, MinDrain, MaxDrain)
 	}
-	return retryPlannedStep(ctx, isRefusedForStandbys, func() error { return n.commitDrain(ctx, m, d, force) })
+	return retryPlannedStep(ctx, isRefusedForStandbys, func(awaitsChecks bool) error {
+		n.plannedStep.Lock()
+		defer n.plannedStep.Unlock()
+		if !force {
+			if err := n.callOnLoop(ctx, func(l *loop) error { return l.validateDrain(m, awaitsChecks) }); err != nil {
+				return err
+			}
+		}
+		return n.commitDrain(ctx, m, d)
+	})
 }
 
-// commitDrain validates and commits a drain.
-func (n *Node) commitDrain(ctx context.Context, m fsm.Member, d time.Duration, force bool) error {
-	n.plannedStep.Lock()
-	defer n.plannedStep.Unlock()
-	if !force {
-		if err := n.callOnLoop(ctx, func(l *loop) error { return l.validateDrain(m) }); err != nil {
-			return err
-		}
-	}
+// commitDrain commits a drain of m that begins now.
+func (n *Node) commitDrain(ctx context.Context, m fsm.Member, d time.Duration) error {
 	now := time.Now().UTC()
 	drain := fsm.Drain{Member: m.ID, Since: now}
 	if d != 0 {
@@ -58,13 +60,13 @@ func (n *Node) Undrain(ctx context.Context, name string) error {
 
 // validateDrain returns a refusal if no member would be eligible with m drained, or if placement has a lasting obstacle to that. A
 // spare that is merely unavailable is no reason to refuse: the address stays on m until that spare has started.
-func (l *loop) validateDrain(m fsm.Member) error {
-	d, err := l.decideForPlannedStep(m.ID)
+func (l *loop) validateDrain(m fsm.Member, awaitsChecks bool) error {
+	if _, drained := l.replica.State().Drains[m.ID]; drained {
+		return l.requireInformedLeader() // only the end of the drain changes
+	}
+	d, err := l.decideForPlannedStep(m.ID, awaitsChecks)
 	if err != nil {
 		return err
-	}
-	if _, drained := l.replica.State().Drains[m.ID]; drained {
-		return nil // only the end of the drain changes
 	}
 	ip := findObstacle(d, m.ID)
 	isOtherEligible := slices.ContainsFunc(d.Members, func(c placement.Candidate) bool {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,10 +20,10 @@ import (
 const standbyPollInterval = 100 * time.Millisecond
 
 // retryPlannedStep calls attempt again as long as mayPass accepts its error. It returns the last error after
-// view.StandbyRecoveryTimeout, or when ctx ends.
-func retryPlannedStep(ctx context.Context, mayPass func(error) bool, attempt func() error) error {
+// view.StandbyRecoveryTimeout, or when ctx ends. In the first half of that time, attempt may wait for the checks of a standby.
+func retryPlannedStep(ctx context.Context, mayPass func(error) bool, attempt func(awaitsChecks bool) error) error {
 	for began := time.Now(); ; {
-		err := attempt()
+		err := attempt(time.Since(began) < view.StandbyRecoveryTimeout/2)
 		if !mayPass(err) || time.Since(began) >= view.StandbyRecoveryTimeout || clock.Sleep(ctx, standbyPollInterval) != nil {
 			return err
 		}
@@ -37,13 +38,22 @@ func isRefusedForStandbys(err error) bool {
 
 // decideForPlannedStep returns the Decision by which a drain or a leave of the member id is validated. It returns errNotYet while
 // another member has just been allowed to leave, and its report does not show that yet.
-func (l *loop) decideForPlannedStep(id string) (placement.Decision, error) {
+//
+// A command waits by itself for the checks of the standby that would take over. But beside another planned step, the command may have
+// looked at the wrong standby. So with awaitsChecks, such a step is refused until the checks have a result.
+func (l *loop) decideForPlannedStep(id string, awaitsChecks bool) (placement.Decision, error) {
 	if err := l.requireInformedLeader(); err != nil {
 		return placement.Decision{}, err
 	}
 	t, d := l.lead, l.decide(l.readRaft())
 	if t.leaver != id && d.IsEligible(t.leaver) && time.Since(t.leaveAllowedAt) < probeAnswerLifetime {
 		return d, errNotYet
+	}
+	isOtherOut := slices.ContainsFunc(d.Members, func(c placement.Candidate) bool {
+		return c.Member.ID != id && (c.Drained || c.Report.Stops())
+	})
+	if ip, worst := d.FindObstacle(id); awaitsChecks && isOtherOut && worst.Obstacle == placement.ObstacleUnchecked {
+		return d, fsm.Refuse(fsm.RefusedStandbysFail, "", "the standby that would get "+ip.String()+" is still being checked", "; try again")
 	}
 	return d, nil
 }
@@ -59,8 +69,8 @@ func findObstacle(d placement.Decision, id string) view.Address {
 func (n *Node) checkMayLeave(ctx context.Context, progress func(string)) error {
 	announceWait := sync.OnceFunc(func() { progress("waiting for a standby to recover") })
 	announceElection := sync.OnceFunc(func() { progress("waiting for the cluster to elect a leader") })
-	return retryPlannedStep(ctx, func(err error) bool { return err != nil }, func() error {
-		err := n.askLeaderToAllowLeave(ctx)
+	return retryPlannedStep(ctx, func(err error) bool { return err != nil }, func(awaitsChecks bool) error {
+		err := n.askLeaderToAllowLeave(ctx, fsm.Request{Kind: fsm.RequestMayLeave, Member: n.cfg.Member.ID, Force: !awaitsChecks})
 		if isRefusedForStandbys(err) {
 			announceWait()
 		} else if err != nil {
@@ -70,30 +80,28 @@ func (n *Node) checkMayLeave(ctx context.Context, progress func(string)) error {
 	})
 }
 
-// askLeaderToAllowLeave returns the leader's answer to a fsm.RequestMayLeave for this node.
-func (n *Node) askLeaderToAllowLeave(ctx context.Context) error {
-	self := n.cfg.Member
-	err := n.allowLeave(ctx, self.ID)
+// askLeaderToAllowLeave returns the leader's answer to r.
+func (n *Node) askLeaderToAllowLeave(ctx context.Context, r fsm.Request) error {
+	err := n.allowLeave(ctx, r)
 	if leader, ok := errors.AsType[*fsm.NotLeaderError](err); ok && leader.Address != "" {
-		_, err = n.cfg.Peers.Do(ctx, leader.ID, leader.Address, fsm.Request{Kind: fsm.RequestMayLeave, Member: self.ID})
+		_, err = n.cfg.Peers.Do(ctx, leader.ID, leader.Address, r)
 	}
 	if refusal, isRefused := errors.AsType[*fsm.RefusedError](err); isRefused && refusal.Kind == "" {
-		return validateLeave(n.published.Load().decision, self) // A leader of an older release does not know the request.
+		return validateLeave(n.published.Load().decision, n.cfg.Member) // A leader of an older release does not know the request.
 	}
 	return err
 }
 
-// allowLeave returns nil if the member with this name or ID may leave, at the leader. That member must then report at once that it is
-// leaving.
-func (n *Node) allowLeave(ctx context.Context, member string) error {
-	m, err := n.findMember(member)
+// allowLeave returns nil if r.Member may leave, at the leader. That member must then report at once that it is leaving.
+func (n *Node) allowLeave(ctx context.Context, r fsm.Request) error {
+	m, err := n.findMember(r.Member)
 	if err != nil {
 		return err
 	}
 	n.plannedStep.Lock()
 	defer n.plannedStep.Unlock()
 	return n.callOnLoop(ctx, func(l *loop) error {
-		d, err := l.decideForPlannedStep(m.ID)
+		d, err := l.decideForPlannedStep(m.ID, !r.Force)
 		if err == nil {
 			err = validateLeave(d, m)
 		}

@@ -18,7 +18,8 @@ type Request struct {
 	IP netip.Addr `json:"ip,omitzero"`
 	// For is how long a drain lasts. With 0, it lasts until an operator undrains the member.
 	For time.Duration `json:"for,omitempty"`
-	// Force drains a member even if no other member could serve its clients, or removes a member that still answers.
+	// Force drains a member even if no other member could serve its clients, or removes a member that still answers. With
+	// RequestMayLeave, it ends the wait for the checks of a standby.
 	Force bool `json:"force,omitempty"`
 	// Leaving is set by a member that removes itself, by its ID, after it has moved its addresses.
 	Leaving bool `json:"leaving,omitempty"`

@@ -18,14 +18,19 @@ func (d Decision) FindObstacle(id string) (ip netip.Addr, worst Succession) {
 			ip, worst = d.Addresses[i].IP, succession
 		}
 	}
-	if !ObstacleFailing.IsWorseThan(worst.Obstacle) {
-		return ip, worst
-	}
-	with, without := d.predictFaultsWithout(""), d.predictFaultsWithout(id)
+	with, without := d.predictConcernsWithout(""), d.predictConcernsWithout(id)
 	for i, addr := range d.Addresses {
-		staysForNow := d.Paused && addr.Holder == id // The drain says what would happen after the pause.
-		if without[i].Code != "" && with[i].Code == "" && !staysForNow {
-			return addr.IP, Succession{Holder: d.Successions[i].Holder, Obstacle: ObstacleFailing, Faults: []fsm.Reason{without[i]}}
+		predicted := Succession{Holder: d.Successions[i].Holder}
+		switch failing := without[i].preventing(plannedMove); {
+		case d.Paused && addr.Holder == id: // The drain says what would happen after the pause.
+			continue
+		case len(failing) > 0 && len(with[i].preventing(plannedMove)) == 0:
+			predicted.Obstacle, predicted.Faults = ObstacleFailing, []fsm.Reason{failing[0].why}
+		case without[i].awaitChecks():
+			predicted.Obstacle = ObstacleUnchecked
+		}
+		if predicted.Obstacle.IsWorseThan(worst.Obstacle) {
+			ip, worst = addr.IP, predicted
 		}
 	}
 	return ip, worst
@@ -40,28 +45,24 @@ func (d Decision) RefuseDrain(id string) (why fsm.Reason, refused bool) {
 	return fsm.Reason{}, false
 }
 
-// predictFaultsWithout places the addresses as if the member id were drained, and there were no pause. For each address that a drain
-// or a leave would then take from a holder that serves, it returns the fault for which the new holder would fail most clients. The
-// other Reasons are zero.
-func (d Decision) predictFaultsWithout(id string) []fsm.Reason {
+// predictConcernsWithout places the addresses as if the member id were drained, and there were no pause. For each address that a drain
+// or a leave would then take from a holder that serves, it returns the concerns of the new holder. The other lists are empty.
+func (d Decision) predictConcernsWithout(id string) []concerns {
 	p := newPlacer(d.View, d.now)
 	p.Paused = false
 	if i := slices.IndexFunc(p.Members, func(candidate Candidate) bool { return candidate.Member.ID == id }); i >= 0 {
 		p.Members[i].Drained = true
 	}
-	faults := make([]fsm.Reason, len(p.Addresses))
+	predicted := make([]concerns, len(p.Addresses))
 	for i, placement := range place(p) {
 		addr := p.Addresses[i]
 		holder, _ := p.findMember(addr.Holder)
-		target, _ := p.findMember(placement.Member)
-		if placement.Member == addr.Holder || isEligible(holder) || !p.servesSomeClients(addr, holder.withoutPlannedStep()) {
-			continue
-		}
-		if failing := p.listConcerns(addr, target).preventing(plannedMove); len(failing) > 0 {
-			faults[i] = failing[0].why
+		if placement.Member != addr.Holder && !isEligible(holder) && p.servesSomeClients(addr, holder.withoutPlannedStep()) {
+			target, _ := p.findMember(placement.Member)
+			predicted[i] = p.listConcerns(addr, target)
 		}
 	}
-	return faults
+	return predicted
 }
 
 // withoutPlannedStep returns a copy of the member that is neither drained nor leaving.

@@ -80,7 +80,7 @@ func (p *placer) assessSuccession(addr Address) (result Succession) {
 		if result.Obstacle != "" && result.Obstacle != ObstacleUnchecked {
 			result.Faults = p.listStandbyFaults(addr, holder)
 		}
-		if len(targets) > 0 && p.servesSomeClients(addr, holder) {
+		if len(targets) > 0 && p.servesSomeClients(addr, holder.withoutPlannedStep()) {
 			result.Loss = describeLoss(holder, targets[0])
 		}
 	}
@@ -97,7 +97,7 @@ func (p *placer) findObstacle(addr Address, holder Candidate, targets []rankedTa
 			return ""
 		case len(first.preventing(plannedMove)) > 0:
 			return ObstacleFailing
-		case slices.ContainsFunc(first, func(c concern) bool { return c.awaitsChecks }):
+		case first.awaitChecks():
 			return ObstacleUnchecked
 		}
 		return ""

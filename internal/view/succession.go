@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -88,21 +89,27 @@ func (ip Address) DescribeFailingStandbys(member string) string {
 }
 
 // DescribeLosses returns a line for each address whose clients may lose something when member goes out of service, with the way back.
-// rejoin is the command that puts the member into service again. During a pause, the lines say what would happen after it.
+// That includes the address of another drained holder, which may have counted on member. rejoin is the command that puts member into
+// service again. During a pause, the lines say what would happen after it.
 func (s Status) DescribeLosses(member, rejoin string) (lines []string) {
 	for _, ip := range s.Addresses {
-		next := ip.Succession
-		if next == nil || next.From != member || next.To == "" {
+		next := cmp.Or(ip.Succession, &Succession{})
+		holder, _ := s.Member(next.From)
+		if next.To == "" || next.To == member || (holder.ID != member && holder.Drain == nil) {
 			continue
+		}
+		undo := "sudo buoy undrain " + holder.ID
+		if holder.ID == member {
+			undo = rejoin
 		}
 		switch resume := fmt.Sprintf(`"buoy resume" would move %s to %s`, ip.IP, next.To); {
 		case s.Paused != nil && next.Loss == "":
 			lines = append(lines, resume)
 		case s.Paused != nil:
-			lines = append(lines, fmt.Sprintf("%s, although %s. To keep the address on %s, first run: %s", resume, next.Loss, member, rejoin))
+			lines = append(lines, fmt.Sprintf("%s, although %s. To keep the address on %s, first run: %s", resume, next.Loss, holder.ID, undo))
 		case next.Loss != "":
 			const format = "%s, so clients of %s may get errors. If they do, get the address back: %s && %s"
-			lines = append(lines, fmt.Sprintf(format, next.Loss, ip.IP, rejoin, string(s.formatTransferCommand(ip, member))))
+			lines = append(lines, fmt.Sprintf(format, next.Loss, ip.IP, undo, string(s.formatTransferCommand(ip, holder.ID))))
 		}
 	}
 	return lines

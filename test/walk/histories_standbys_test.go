@@ -78,6 +78,27 @@ var standbys = slices.Concat(parallelSteps(), []history{
 	}},
 	{"a blue/green release deletes the old backend", onShapes(threeEqual, rankedPair), func(s *site) { releaseGreen(s, fsm.BackendAbsent) }},
 	{"a blue/green release disables the old backend", onShapes(threeEqual, rankedPair), func(s *site) { releaseGreen(s, fsm.BackendShut) }},
+	{"a second drain says what the first holder's clients lose", onShapes(threeRanked), func(s *site) {
+		s.lb(3).setFaults(lacksShopPort)
+		s.advance(settle)
+		s.mustRequest(fsm.RequestPause, nil)
+		s.mustRequest(fsm.RequestDrain, s.lb(1))
+		s.mustRequest(fsm.RequestDrain, s.lb(2))
+		if lines := s.status().DescribeLosses("lb2", "undrain"); !strings.Contains(fmt.Sprint(lines), "lb3 cannot serve port 8443") {
+			s.failf("the drain would print %q", lines)
+		}
+	}},
+	{"the only successor does not leave with the address on its way", onShapes(shape{priorities: []int{110, 100, 0, 0}}), func(s *site) {
+		left := make(chan error, 1)
+		s.duringClaim(true, func() { s.mustRequest(fsm.RequestDrain, s.lb(1)) }, func() {
+			go func() { left <- s.lb(2).daemon.Leave(s.t.Context()) }()
+			time.Sleep(time.Second)
+		})
+		s.await(2*time.Minute, func() bool { return len(left) > 0 })
+		if err := <-left; err == nil && s.holder() == s.lb(2) {
+			s.failf("lb2 has left, and has the address: %s", s.describe())
+		}
+	}},
 	{"a drain during a pause is not refused", onShapes(threeEqual), func(s *site) {
 		s.mustRequest(fsm.RequestPause, nil)
 		for _, standby := range s.machines[1:3] {
@@ -178,6 +199,14 @@ func parallelSteps() (all []history) {
 				s.wantHolder(s.lb(3), settle)
 			}})
 		}
+	}
+	for second, onSuccessor := range plannedSteps {
+		all = append(all, history{"a " + second + " beside a drain waits for the checks of the last balancer", onShapes(five), func(s *site) {
+			s.lb(3).breakAllBackends() // That takes some seconds to be certain.
+			if refused := s.takeBothSteps(plannedSteps["drain"], onSuccessor, 100*time.Millisecond); refused != 1 {
+				s.failf("%d steps were refused, want one", refused)
+			}
+		}})
 	}
 	for name, holdUp := range map[string]func(*site, bool){
 		"a pause": func(s *site, on bool) {
