@@ -88,7 +88,11 @@ var waysToMove = []struct {
 	}},
 	{"advice", false, func(c takeover) {
 		c.whileServed(func() {
-			c.mustRequest(fsm.RequestTransfer, c.first) // The status then offers to follow the priorities again.
+			// After a transfer, the status offers to follow the priorities again. But a transfer also clears the only evidence that the
+			// address is dead on a standby.
+			if !c.checkLocked(func() bool { return c.faulty.cursed }) {
+				c.mustRequest(fsm.RequestTransfer, c.first)
+			}
 			c.advance(settle)
 			if advised := c.findAdvisedTransfer(); advised != nil {
 				c.mustRequest(fsm.RequestTransfer, advised)

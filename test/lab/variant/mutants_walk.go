@@ -24,7 +24,7 @@ func WalkMutants() []Variant {
 // SlowRescueMutant lets every rescue wait for three minutes, and says so in the status. The judge of the random walks must catch it.
 func SlowRescueMutant() Variant {
 	const delayed = `result.delayedBy(p.remainingHoldDown(addr, p.currentSymptomRecord(addr, holder, ` +
-		`map[bool]fsm.Symptom{true: fsm.SymptomSilence}[addr.Reach.MoveMayHelp]), poorTargetReason(standby, 3*time.Minute)))`
+		`map[bool]fsm.Symptom{true: fsm.SymptomSilence}[addr.Reach.MoveMayHelp]), poorTargetReason(target, 3*time.Minute)))`
 	return Variant{
 		Name: "slow-rescue", Breaks: "Every rescue waits for three minutes.", Scene: "random walks",
 		Edits: []Edit{{At: "rescue", New: delayed}},
