@@ -24,7 +24,7 @@ func TestApplyUndoes(t *testing.T) {
 		config, want string
 		prepare      func(*testing.T, *site)
 	}{
-		"the monitor URL is refused": {www + "  tcp-request connection accept if { src 127.0.0.0/8 } FALSE\n  tcp-request connection reject if { dst 127.0.0.2 }\n", "HAProxy did not accept the change, and the old file is back: Get ", func(t *testing.T, s *site) {
+		"the monitor URL is refused": {www + "  tcp-request connection accept if { src 127.0.0.0/8 } FALSE\n  tcp-request connection reject if { dst 127.0.0.2 }\n", "HAProxy did not accept the change, and the old file is back: GET ", func(t *testing.T, s *site) {
 			s.ReloadTimeout = time.Second
 			signal := s.Reload
 			s.Reload = func(ctx context.Context) error { // and wait until HAProxy has read the new file
