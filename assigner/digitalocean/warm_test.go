@@ -2,6 +2,7 @@ package digitalocean
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -92,3 +93,46 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 }
 func (l *pipeListener) Close() error { close(l.closed); return nil }
 func (*pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
+
+// TestSelfTestOpensANewConnection blocks new connections, as a firewall does, while the kept connection still works.
+func TestSelfTestOpensANewConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTrial(t, ip, func(o *Options) { o.Instance = fmt.Sprint(lb1) })
+		var dials, requests atomic.Int32
+		var isBlocked atomic.Bool
+		api := serveOverPipes(t, &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			requests.Add(1)
+			r.API().ServeHTTP(w, req)
+		})})
+		r.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if isBlocked.Load() {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			dials.Add(1)
+			return api(ctx, network, addr)
+		}
+		claimer := assigner.New(r.p, nil)
+		wantCosts := func(what string, wantDials, wantRequests int32, err error) {
+			t.Helper()
+			if dials, requests := dials.Swap(0), requests.Swap(0); err != nil || dials != wantDials || requests != wantRequests {
+				t.Errorf("%s: %v, %d connections, %d requests; want %d and %d", what, err, dials, requests, wantDials, wantRequests)
+			}
+		}
+		wantCosts("the first test", 1, 3, claimer.SelfTest(t.Context(), ip, ip))
+		wantCosts("the next test", 1, 2, claimer.SelfTest(t.Context(), ip, ip))
+
+		isBlocked.Store(true)
+		err := claimer.SelfTest(t.Context(), ip, ip)
+		if !errors.Is(err, assigner.ErrNoConnection) || assigner.ClassOf(err) != assigner.Own || errors.Is(err, assigner.ErrPartial) {
+			t.Errorf("behind the firewall: %v; want an own fault for all addresses", err)
+		}
+		_, err = claimer.Holder(t.Context(), ip)
+		wantCosts("a verification behind the firewall", 0, 1, err)
+
+		isBlocked.Store(false)
+		wantCosts("a test after the repair", 1, 1, claimer.SelfTest(t.Context(), ip))
+		_, err = claimer.Holder(t.Context(), ip)
+		wantCosts("a verification after the repair", 0, 1, err)
+	})
+}
