@@ -87,10 +87,13 @@ func (p *Provider) Claim(ctx context.Context, ip netip.Addr, _ string, check fun
 // Pending returns false: only the holder program can tell more.
 func (p *Provider) Pending(context.Context, netip.Addr, string) (bool, error) { return false, nil }
 
-// SelfTest checks that the claim program exists, and runs the holder program.
+// SelfTest checks that the claim program exists and may be run, and runs the holder program.
 func (p *Provider) SelfTest(ctx context.Context, ip netip.Addr) error {
 	if _, err := exec.LookPath(p.options.Claim[0]); err != nil {
 		return assigner.Errorf(assigner.Own, "%s cannot be run: %w", p.options.Claim[0], err)
+	}
+	if err := checkTrusted(p.options.Claim[0]); err != nil {
+		return &assigner.Error{Class: assigner.Own, Err: err}
 	}
 	_, err := p.Holder(ctx, ip)
 	return err

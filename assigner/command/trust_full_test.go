@@ -51,6 +51,10 @@ func TestRootRunsOnlyItsOwn(t *testing.T) {
 					t.Errorf("%s: New: %v; want %q", what, err, c.wrong)
 				}
 			}
+			p.options.Holder = nil // It is the claim program that the self-test does not run.
+			if err := p.SelfTest(t.Context(), ip); errors.As(err, &unsafe) != (c.wrong != "") {
+				t.Errorf("SelfTest: %v; want %q", err, c.wrong)
+			}
 			_, err := p.Claim(t.Context(), ip, "", allowWrite)
 			var e *assigner.Error
 			if c.wrong != "" && (!errors.As(err, &unsafe) || !errors.As(err, &e) || e.Class != assigner.Own) {
