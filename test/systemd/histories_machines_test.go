@@ -205,6 +205,11 @@ func TestHistoryLockedMemory(t *testing.T) {
 	if kB := readLockedKB(); kB < 20_000 || kB > limit/1024 {
 		t.Errorf("want the whole program, within the unit's %d bytes: %s", limit, lb2.runIgnoringStatus("journalctl --unit buoy | grep locked"))
 	}
+	// VmLck counts a range even if its pages are not in memory.
+	const absent = `awk '/^[0-9a-f]+-/ { own = /buoy$/ } own && /^Size:/ { n += $2 } own && /^Rss:/ { n -= $2 } END { print n }' /proc/%s/smaps`
+	if kB := strings.TrimSpace(lb2.run(fmt.Sprintf(absent, strings.TrimSpace(lb2.pid())))); kB != "0" {
+		t.Errorf("%s kB of the program are not in memory", kB)
+	}
 	restartWith("LimitMEMLOCK=0")
 	if readLockedKB() > 0 {
 		t.Error("the limit has no effect")

@@ -10,12 +10,12 @@ import (
 	"github.com/buoy-lb/buoy/internal/proc"
 )
 
-// lockProgram keeps the pages of the program file in memory once they have been used. When memory runs short, the kernel would
-// drop them. The daemon would then wait for the disk for so long that the other members take its machine for lost.
+// lockProgram reads the whole program file into memory, and keeps it there. When memory runs short, the kernel would drop its
+// pages. The daemon would then wait for the disk for so long that the other members take its machine for lost. The pages that have
+// not been used yet count too, because a standby has never run the code of a failover.
 //
 // It fails without the unit's LimitMEMLOCK. The heap is not locked: the unit keeps it out of swap.
 func lockProgram() error {
-	const lockOnFault = 1                         // MLOCK_ONFAULT
 	program, err := os.Readlink("/proc/self/exe") // It has the spelling of the list of mappings, even after an upgrade.
 	if err != nil {
 		return err
@@ -26,8 +26,8 @@ func lockProgram() error {
 		if _, err := fmt.Sscanf(line, "%x-%x", &start, &end); err != nil || !strings.HasSuffix(line, " "+program+"\n") {
 			continue
 		}
-		if _, _, errno := unix.Syscall(unix.SYS_MLOCK2, start, end-start, lockOnFault); errno != 0 {
-			failure = fmt.Errorf("mlock2: %w", errno) // A smaller part may still fit within the limit.
+		if _, _, errno := unix.Syscall(unix.SYS_MLOCK, start, end-start, 0); errno != 0 {
+			failure = fmt.Errorf("mlock: %w", errno) // A smaller part may still fit within the limit.
 		}
 	}
 	return failure
