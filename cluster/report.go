@@ -200,6 +200,11 @@ func (s *selfReport) setDiskFault(err error) bool {
 	return s.storeFault(causeDisk, writeFault{text: "it cannot write to its data directory: " + cause.Text, cause: cause})
 }
 
+// hasDiskFault reports whether r has a fault from setDiskFault.
+func hasDiskFault(r *fsm.Report) bool {
+	return r != nil && r.ClaimCauseKey == string(view.CauseDataDirectory)
+}
+
 // setClaimFault says that the Claimer fails for ip with err, which may have a remedy.
 func (s *selfReport) setClaimFault(err error, ip netip.Addr) bool {
 	fact, advice := remedy.SplitAdvice(err)

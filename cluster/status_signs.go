@@ -18,6 +18,7 @@ const suspicionLead = 10 * time.Second
 // faultSigns says since when one holder shows signs of a fault. A time is zero while there is no such sign.
 type faultSigns struct {
 	inFaultSince     time.Time
+	diskFaultSince   time.Time // according to the log
 	failsSince       time.Time // a check fails, or its clients get errors
 	unreachedSince   time.Time // its kernel lacks something, or a probe of it is silent
 	suspicion        int       // the count of its last suspicion
@@ -35,6 +36,7 @@ func (l *loop) noteSigns(d placement.Decision, now time.Time) {
 		}
 		s, wasHolder := before[c.Member.ID]
 		s.inFaultSince = trackSince(s.inFaultSince, c.Report.Health == fsm.HealthFault, now)
+		s.diskFaultSince = trackSince(s.diskFaultSince, hasDiskFault(c.Report) && hasDiskFault(new(l.replica.State().Reports[c.Member.ID])), now)
 		isCheckFailing := c.Report.Health == fsm.HealthFault || d.Verdicts[i].Hang != nil
 		failureBegan := now
 		if isCheckFailing { // trackSince uses only the first failing report, because later ones may count the same time again.

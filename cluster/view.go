@@ -120,6 +120,9 @@ func (l *loop) decide(r reading) placement.Decision {
 			holds := slices.ContainsFunc(v.Addresses, func(a placement.Address) bool { return a.Holder == c.Member.ID })
 			l.addProbeAnswer(c, holds, r.now)
 		}
+		if hasDiskFault(c.Report) {
+			c.DiskFaultSince = cmp.Or(l.signs[c.Member.ID].diskFaultSince, r.now)
+		}
 	}
 	d := placement.Decide(v, r.now)
 	t.memory = d.Memory

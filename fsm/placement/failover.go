@@ -15,6 +15,9 @@ const (
 	// stopDelay is how long the address stays on a holder whose daemon is shutting down. The operator may be stopping all
 	// members, and a move would then be pointless. The holder's balancer keeps serving until the daemon has exited.
 	stopDelay = 500 * time.Millisecond
+	// diskGrace is how long the address stays on a holder whose disk fails, from when that fault has been committed. If all disks
+	// stall together, the commit ends with the stall, and the holder needs a moment to find out that its own disk works again.
+	diskGrace = 2 * time.Second
 	// recoveryTimeout is how long a failover waits for the holder to recover if every standby that could take over is damped,
 	// that is, has itself failed repeatedly in the last minutes.
 	recoveryTimeout = 5 * time.Second
@@ -31,6 +34,9 @@ func (p *placer) replaceHolder(addr Address, holder Candidate, why fsm.Reason) P
 	stay := Placement{IP: addr.IP, Member: addr.Holder, Leave: true}
 	graceCode, delay := gracePeriod(holder, why.Code)
 	graceEnd := holder.eligibilitySince.Add(delay)
+	if why.Code == fsm.ReasonClaimFault && !holder.DiskFaultSince.IsZero() {
+		graceCode, delay, graceEnd = fsm.ReasonMayPass, diskGrace, holder.DiskFaultSince.Add(diskGrace)
+	}
 	if graceEnd.After(p.now) && addr.allowsGrace(graceCode) {
 		stay.Reason = fsm.Reason{Code: graceCode, Holder: why.Member, Delay: delay}
 		stay.Until = graceEnd

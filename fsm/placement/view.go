@@ -36,6 +36,9 @@ type Candidate struct {
 	// InFaultSince is when a holder entered the FAULT state, possibly before the current leader was elected. It is zero if the
 	// member is not in FAULT.
 	InFaultSince time.Time
+	// DiskFaultSince is when the Raft log came to say that a holder cannot write to its disk, or the present time as long as only
+	// its Report says so. It is zero if the disk works.
+	DiskFaultSince time.Time
 	// Faults lists the times of the recent failovers that this member's faults have caused, oldest first (fsm.State.Faults). A
 	// stopped daemon is not such a fault. The times determine whether the member is damped.
 	Faults []time.Time

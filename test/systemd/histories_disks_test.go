@@ -74,6 +74,29 @@ func TestHistoryDisksProlongAnElection(t *testing.T) {
 	s.awaitServedBy("lb2", "lb3")
 }
 
+// TestHistorySharedStorageStalls stalls all disks for 9 s, as when a SAN fails over. Each stall meets the test writes at another point.
+func TestHistorySharedStorageStalls(t *testing.T) {
+	s := setUpWithFsyncDelay(t, 0)
+	s.awaitGreen()
+	for round := range 10 {
+		s.machines[1+round%2].run("systemctl restart buoy") // After a stall, all members would test their disks at the same time.
+		s.awaitGreen()
+		s.wantNoHarm(func() {
+			time.Sleep(time.Duration(round) * time.Second)
+			end := time.Now().Add(9 * time.Second)
+			for left := time.Until(end); left > 0; left = time.Until(end) {
+				s.setFsyncDelay(left)
+				time.Sleep(20 * time.Millisecond)
+			}
+			s.setFsyncDelay(0)
+			time.Sleep(12 * time.Second)
+		})
+	}
+	s.wantNoHarm(func() { time.Sleep(2 * time.Minute) })
+	t.Logf("stalls that the holder has noticed: %s", s.machines[0].runIgnoringStatus("journalctl --unit buoy | grep -c 'cannot write to the data'"))
+	s.awaitGreen()
+}
+
 // setUpWithFsyncDelay runs `buoy setup` on three machines whose fsync takes this long, and waits until they are at rest.
 func setUpWithFsyncDelay(t *testing.T, delay time.Duration) *scene {
 	t.Helper()

@@ -11,6 +11,7 @@
 //	TestSimChaos                     is no write forbidden, if faults follow each other faster than buoy recovers?
 //	TestSimRecoveries                does only one side write when lost members return after `buoy recover`?
 //	TestSimFalseEvidence             does the address stay if a harmless symptom recurs on every holder?
+//	TestSimStalls                    does the address stay during a stall of all disks, and for two minutes afterwards?
 //	TestSimBesideThePreviousRelease  histories and walks with members of the previous release
 //
 // The quick suite has only a few histories; all else needs the build tag "full". To run one history, or one walk:

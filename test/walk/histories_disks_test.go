@@ -16,6 +16,9 @@ const (
 
 var manyLayouts = onShapes(threeRanked, threeEqual, twoAndWitness, fiveEqual, rankedPair, threeRanked.withProvider(layer2))
 
+// twoOnLayer2 has two addresses, so that an order for the second one is written while the first one is handed over.
+var twoOnLayer2 = shape{priorities: threeRanked.priorities, addresses: 2, provider: layer2}
+
 // slowDisks are the histories in which writes to the disks take long.
 var slowDisks = []history{
 	{"a power cut on slow disks", manyLayouts, func(s *site) {
@@ -77,6 +80,12 @@ var slowDisks = []history{
 		if elections := s.status().Raft.Term - term; s.leader() != heir || elections > 2 { // A member that lacks no entry may lead in between.
 			s.failf("want %v to lead after two elections at most, got %d; %s", heir, elections, s.describe())
 		}
+	}},
+	{"the only good standby has a slow disk", onShapes(twoOnLayer2, twoOnLayer2.withSetupTiming()), func(s *site) {
+		s.lb(3).setFaults(haproxyDies)
+		s.slowDownAndWait(400*time.Millisecond, s.lb(2))
+		s.lb(1).setPublic(firewallShut)
+		s.wantServed(time.Minute)
 	}},
 	{"a successor whose disk hangs does not block the leader", onShapes(threeRanked), func(s *site) {
 		s.lb(2).setFaults(func(f *faults) { f.answerDelay = 100 * time.Millisecond }) // The handover then takes a moment.

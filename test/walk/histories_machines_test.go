@@ -1,6 +1,7 @@
 package walk
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -18,8 +19,14 @@ func (s shape) withSetupTiming() shape {
 	return s
 }
 
-// hungFsync makes a write take a minute.
-const hungFsync = 30 * time.Second
+const (
+	// hungFsync makes a write take a minute.
+	hungFsync = 30 * time.Second
+	// longStall outlasts every timeout of the daemon.
+	longStall = 100 * time.Second
+	// afterStall is how long a stall is watched after its end, because the members notice that end at different times.
+	afterStall = 2 * time.Minute
+)
 
 // poorMachines are the histories in which packets get lost, or storage stalls.
 var poorMachines = []history{
@@ -37,17 +44,41 @@ var poorMachines = []history{
 		s.lb(1).killDaemon()
 		s.keepEndingTerms(40*time.Second, func() bool { return s.holder() != s.lb(1) })
 	}},
-	{"all disks hang", threeOnBothTimings, func(s *site) { s.stallDisksHarmlessly(hungFsync, s.machines...) }},
-	{"the disks of the standbys hang", threeOnBothTimings, func(s *site) { s.stallDisksHarmlessly(hungFsync, s.lb(2), s.lb(3)) }},
-	{"each fsync takes 4 s", threeOnBothTimings, func(s *site) { s.stallDisksHarmlessly(4*time.Second, s.machines...) }},
+	{"all disks hang", threeOnBothTimings, func(s *site) { s.stallDisksHarmlessly(longStall, s.machines...) }},
+	{"all disks stall for some seconds", onShapes(threeRanked, threeEqual, onLayer2.withSetupTiming()), func(s *site) {
+		for delay := range time.Duration(10) { // The stalls meet the holder's test write at each point.
+			s.lb(2).restartDaemon(time.Second) // After a stall, all members would test their disks at the same time.
+			s.advance(20*time.Second + delay*time.Second)
+			s.stallDisksHarmlessly(9*time.Second, s.machines...)
+		}
+	}},
+	{"the holder's disk returns a moment after the others", onShapes(threeRanked, equalPair, onLayer2.withSetupTiming()), func(s *site) {
+		s.lb(1).setFaults(func(f *faults) { f.stalledUntil = time.Now().Add(17500 * time.Millisecond) })
+		s.stallDisksHarmlessly(17*time.Second, s.machines[1:]...)
+	}},
+	{"the disks of the standbys hang", threeOnBothTimings, func(s *site) { s.stallDisksHarmlessly(longStall, s.lb(2), s.lb(3)) }},
+	{"each fsync takes 4 s", threeOnBothTimings, func(s *site) {
+		setFsyncTime(4*time.Second, s.machines...)
+		time.AfterFunc(longStall, func() { s.locked(func() { s.lb(1).fsyncTime, s.lb(2).fsyncTime, s.lb(3).fsyncTime = 0, 0, 0 }) })
+		s.wantNoHarm(longStall + afterStall)
+	}},
 	{"the leader's disk hangs while a standby is off", threeOnBothTimings, func(s *site) {
 		s.lb(3).powerOff()
-		s.stallDisksHarmlessly(hungFsync, s.lb(1))
+		s.stallDisksHarmlessly(longStall, s.lb(1))
 	}},
 	{"the leader's disk hangs while no standby could serve", onShapes(onLayer2), func(s *site) {
 		s.lb(2).setFaults(haproxyDies)
 		s.lb(3).setFaults(haproxyDies)
-		s.stallDisksHarmlessly(hungFsync, s.lb(1))
+		s.stallDisksHarmlessly(longStall, s.lb(1))
+	}},
+	{"the leader's disk hangs while the standbys are drained for a short time", onShapes(onLayer2, onLayer2.withSetupTiming()), func(s *site) {
+		for _, standby := range []string{"lb2", "lb3"} {
+			s.must(s.sendRequest(fsm.Request{Kind: fsm.RequestDrain, Member: standby, For: 20 * time.Second, Force: true}))
+		}
+		setFsyncTime(hungFsync, s.lb(1))
+		s.lb(1).setFaults(haproxyDies)
+		s.wantServed(time.Minute)
+		setFsyncTime(0, s.lb(1))
 	}},
 	{"only the leader's disk hangs", threeOnBothTimings, func(s *site) {
 		setFsyncTime(hungFsync, s.lb(1))
@@ -110,23 +141,32 @@ func (s *site) keepEndingTerms(limit time.Duration, isDone func() bool) {
 	}
 }
 
-// stallDisksHarmlessly makes each fsync on the machines take this long for 100 s. No daemon may end, and lb1 must serve throughout.
-func (s *site) stallDisksHarmlessly(fsyncTime time.Duration, machines ...*machine) {
+// stallDisksHarmlessly lets no write to the disks of the machines end for the time d, as when their shared storage fails over.
+// That must do no harm, neither meanwhile nor afterwards.
+func (s *site) stallDisksHarmlessly(d time.Duration, machines ...*machine) {
+	until := time.Now().Add(d)
+	for _, m := range machines {
+		m.setFaults(func(f *faults) { f.stalledUntil = until })
+	}
+	s.wantNoHarm(d + afterStall)
+}
+
+// wantNoHarm lets the time d pass. No daemon may end, no address may move, and all clients must be served throughout.
+func (s *site) wantNoHarm(d time.Duration) {
 	countStarts := func() (n int) {
 		for _, m := range s.machines {
 			n += m.process
 		}
 		return n
 	}
-	starts := countStarts()
-	isHarmed := func() bool { return countStarts() != starts || !s.allClientsServed() || s.holder() != s.lb(1) }
-	setFsyncTime(fsyncTime, machines...)
-	if s.await(100*time.Second, isHarmed) {
-		s.failf("daemons were started %d times: %s", countStarts()-starts, s.describe())
+	began, starts := time.Now(), countStarts()
+	hasMoved := func(ip netip.Addr) bool { return len(s.movesSince(began, ip)) > 0 }
+	isHarmed := func() bool {
+		return countStarts() != starts || !s.allClientsServed() || slices.ContainsFunc(s.ips, hasMoved)
 	}
-	setFsyncTime(0, machines...)
-	s.advance(2 * time.Minute) // The disks recover at different times, which may move the address.
-	s.wantServed(time.Second)
+	if s.await(d, isHarmed) {
+		s.failf("after %v, daemons were started %d times: %s", time.Since(began), countStarts()-starts, s.describe())
+	}
 }
 
 // wantOneCarrierAtMost lets duration pass, and fails if two machines have the first address on their interfaces meanwhile.

@@ -63,7 +63,8 @@ type faults struct {
 	public       publicFault
 	answerDelay  time.Duration // of its daemon, except for raft
 	fsyncTime    time.Duration
-	cursed       bool // floating IPs do not arrive here, although its own address works
+	stalledUntil time.Time // no write to the disk ends before
+	cursed       bool      // floating IPs do not arrive here, although its own address works
 
 	haproxyDead  bool
 	haproxyHangs bool      // its ports stay open
@@ -135,8 +136,9 @@ func (m *machine) newDiskQueue() func() {
 		writing <- struct{}{}
 		defer func() { <-writing }()
 		var fsyncTime time.Duration
-		m.locked(func() { fsyncTime = m.fsyncTime })
-		time.Sleep(2 * fsyncTime)
+		var stalledUntil time.Time
+		m.locked(func() { fsyncTime, stalledUntil = m.fsyncTime, m.stalledUntil })
+		time.Sleep(max(2*fsyncTime, time.Until(stalledUntil)))
 	}
 }
 

@@ -88,6 +88,23 @@ func TestSimAllRules(t *testing.T) {
 	})
 }
 
+// TestSimStalls stalls the disks of all members at a random time, for 8 to 45 s.
+func TestSimStalls(t *testing.T) {
+	forSeeds(t, 56, func(t *testing.T, seed uint64, random *rand.Rand) {
+		upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
+		withSite(t, drawShape(seed, random), func(s *site) {
+			newJudge(s)
+			for _, m := range s.machines[:len(s.priorities)] { // The members then test their disks, and recover, at different times.
+				m.restartDaemon(time.Second)
+				setFsyncTime(upTo(10*time.Millisecond), m)
+				s.advance(20*time.Second + upTo(10*time.Second))
+			}
+			s.advance(time.Minute) // The addresses come to rest.
+			s.stallDisksHarmlessly(8*time.Second+upTo(37*time.Second), s.machines...)
+		})
+	})
+}
+
 // TestFaultThatFollowsAnother shuts a preferred member's firewall just as its HAProxy returns. All probes until then were answered, so
 // the address moves there, and the judge must not blame buoy for that.
 func TestFaultThatFollowsAnother(t *testing.T) {
