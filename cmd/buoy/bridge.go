@@ -39,7 +39,7 @@ Exit status 2: the configuration is wrong, or this machine cannot run the bridge
 				Name: "buoy-bridge", Level: hclog.LevelFromString(cfg.Log.Level), Output: out,
 				DisableTime: out != any(lines), JSONFormat: cfg.Log.Format == "json",
 			})
-			b, err := bridge.New(cfg, log)
+			b, err := bridge.New(cfg, g.loadDaemonConfig, log)
 			// Report readiness even if the bridge cannot work here, or systemd would mark the unit as failed. HAProxy's unit waits
 			// for this message, so that at shutdown the bridge stops after HAProxy.
 			if _, failed := sd.SdNotify(false, sd.SdNotifyReady); failed != nil {

@@ -22,21 +22,20 @@ func (s Status) isBridged(m Member) bool {
 
 // bridgeFindings returns a warning for each balancer to which a bridge cannot relay clients, once the bridge is in use. It
 // skips a balancer whose daemon has found the cause in haproxy.cfg, because that cause has its own warning. A fault from
-// before a reload of HAProxy does not count.
+// before a reload of HAProxy does not count, nor does a closed port at which the balancer serves no clients.
 func (s Status) bridgeFindings() (found []Finding) {
 	if !s.BridgeInUse() {
 		return nil
 	}
 	for _, target := range s.Members {
 		_, knowsCause := s.findFinding(target.ID, BridgeLines)
-		_, portsChanged := s.findFinding(target.ID, PortsChanged)
-		if knowsCause || portsChanged || !target.Eligible {
+		if knowsCause || !target.Eligible {
 			continue
 		}
 		for _, from := range s.Members {
 			i := slices.IndexFunc(from.RelayFaults, func(f fsm.RelayFault) bool {
 				wasReloaded := f.Process != 0 && target.Process != 0 && f.Process != target.Process
-				return f.Member == target.ID && !wasReloaded
+				return f.Member == target.ID && !wasReloaded && (f.Kind != fsm.RelayRefused || !target.LacksPort(f.At.Port()))
 			})
 			if i >= 0 {
 				found = append(found, relayFaultFinding(from, from.RelayFaults[i]))
@@ -45,6 +44,11 @@ func (s Status) bridgeFindings() (found []Finding) {
 		}
 	}
 	return found
+}
+
+// LacksPort reports whether m is known to serve no clients at port. The bridge's lines in haproxy.cfg would not change that.
+func (m Member) LacksPort(port uint16) bool {
+	return m.Report.ClientPorts != nil && !m.Report.ServesPort(port)
 }
 
 // relayFaultFinding returns the warning that the bridge on sender cannot use a port of another balancer.

@@ -1,6 +1,7 @@
 package view_test
 
 import (
+	"net/netip"
 	"testing"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -13,6 +14,25 @@ func TestRelayFaultEndsWithAReload(t *testing.T) {
 		s := healthy()
 		s.Members[0].AddBridge(&fsm.Bridge{HasWorked: true, Faults: []fsm.RelayFault{{Member: "lb2", Kind: fsm.RelayNoHeader, Process: tc.tested}}})
 		s.Members[1].Process = tc.current
+		if s.Complete(); len(s.Problems) != tc.warnings {
+			t.Errorf("%s: people read %s", name, printNotices(s))
+		}
+	}
+}
+
+func TestBridgeLinesCannotAddAPort(t *testing.T) {
+	for name, tc := range map[string]struct {
+		ports    *fsm.ClientPorts
+		warnings int
+	}{
+		"it serves that port elsewhere": {&fsm.ClientPorts{Served: [][2]uint16{{8443, 8443}}}, 1},
+		"its ports are not known":       {nil, 1},
+		"it lacks that port":            {&fsm.ClientPorts{Served: [][2]uint16{{80, 80}}}, 0},
+	} {
+		s := healthy()
+		refused := fsm.RelayFault{Member: "lb2", Kind: fsm.RelayRefused, At: netip.MustParseAddrPort("10.114.0.3:8443")}
+		s.Members[0].AddBridge(&fsm.Bridge{HasWorked: true, Faults: []fsm.RelayFault{refused}})
+		s.Members[1].Report.ClientPorts = tc.ports
 		if s.Complete(); len(s.Problems) != tc.warnings {
 			t.Errorf("%s: people read %s", name, printNotices(s))
 		}

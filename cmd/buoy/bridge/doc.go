@@ -7,6 +7,7 @@
 // If this process ends in any way, the kernel removes the program.
 //
 //	detector.go   does HAProxy here serve? The daemon's checks, the listening sockets, whether it stands still
+//	ports.go      which ports are relayed: those of buoy.yaml as it is now, and of HAProxy's sockets
 //	checks.go     how often the daemon's checks run here
 //	targets.go    the ports of other balancers: from the daemon's status, each probed after a change
 //	results.go    when each port is probed (probe.go), and what the probe has shown

@@ -3,6 +3,7 @@ package bridge
 import (
 	"errors"
 	"net/netip"
+	"slices"
 	"syscall"
 	"time"
 
@@ -13,8 +14,9 @@ import (
 // faultDelay is how long a port must have failed its probes before the daemon is told. A restart of HAProxy takes less.
 const faultDelay = 10 * time.Second
 
-// findFaults returns, for each healthy peer, the first port to which the bridge has been unable to relay for faultDelay.
-func (t *targets) findFaults(now time.Time) (found []fsm.RelayFault) {
+// findFaults returns, for each healthy peer, the first port to which the bridge has been unable to relay for faultDelay. A
+// peer may have closed the unlisted ports, as it has while the operator adds or retires them.
+func (t *targets) findFaults(now time.Time, unlisted ...uint16) (found []fsm.RelayFault) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, peer := range t.peers {
@@ -23,7 +25,9 @@ func (t *targets) findFaults(now time.Time) (found []fsm.RelayFault) {
 		}
 		for _, port := range t.ports {
 			address := netip.AddrPortFrom(peer.address, port)
-			if p := t.results[address]; p.isFault(now) {
+			p := t.results[address]
+			isExcused := classifyFault(p.err) == fsm.RelayRefused && slices.Contains(unlisted, port)
+			if p.isFault(now) && !isExcused {
 				text, _ := remedy.Split(p.err)
 				found = append(found, fsm.RelayFault{Member: peer.name, At: address, Kind: classifyFault(p.err), Error: text, Process: peer.process})
 				break

@@ -40,3 +40,15 @@ func TestFaults(t *testing.T) {
 		}
 	}
 }
+
+// TestPeerMayCloseAnUnlistedPort: that is no fault, and hides none at a later port.
+func TestPeerMayCloseAnUnlistedPort(t *testing.T) {
+	closed, blocked := netip.MustParseAddrPort("10.114.0.3:80"), netip.MustParseAddrPort("10.114.0.3:443")
+	all := newTargets([]uint16{80, 443}, prober{}, hclog.NewNullLogger())
+	all.setPeers([]peer{{name: "lb2", address: closed.Addr(), healthy: true}})
+	all.recordResult(closed, dialect{}, syscall.ECONNREFUSED)
+	all.recordResult(blocked, dialect{}, syscall.EHOSTUNREACH)
+	if got := all.findFaults(time.Now().Add(faultDelay), 80, 443); len(got) != 1 || got[0].At != blocked {
+		t.Errorf("%+v, want a fault at %v", got, blocked)
+	}
+}

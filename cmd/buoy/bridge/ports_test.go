@@ -5,6 +5,9 @@ package bridge
 import (
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -39,4 +42,29 @@ func (s *site) newGroup() string {
 		testutil.Eventually(s.t, "the control group to be empty", func() bool { return os.Remove(group) == nil })
 	})
 	return group
+}
+
+// TestE2ERetiredPortRelaysNobody removes a port from buoy.yaml, and from HAProxy at once afterwards.
+func TestE2ERetiredPortRelaysNobody(t *testing.T) {
+	s := newNetwork(t)
+	s.ports = "80, 443, 8000, 8001"
+	s.frontends = "frontend retired\n bind :8000\nfrontend listed\n bind :8001\n"
+	s.startHAProxy("lb1", "")
+	s.startHAProxy("lb2", expectProxy)
+	s.startDaemon()
+	s.startBridge("")
+	s.waitLog("cannot relay to this port") // The further frontends have no lines for the bridge.
+	s.waitAnswer(web, "lb1 "+clientIPv4)
+
+	file := filepath.Join(s.dir, "buoy.yaml")
+	s.must(exec.Command("sed", "-i", "s/ 8000,//", file).Run())
+	s.haproxyCommand("disable frontend retired")
+	testutil.Eventually(t, "the bridge to drop the port", func() bool {
+		if got := s.get(web); got != "lb1 "+clientIPv4 {
+			t.Fatalf("a client of port 80 gets %q", got)
+		}
+		return strings.Contains(s.log.String(), "ports=[80, 443, 8001]")
+	})
+	s.haproxyCommand("disable frontend listed")
+	s.waitAnswer(web, "lb2 "+clientIPv4)
 }

@@ -69,7 +69,7 @@ func (b *Bridge) sendStates(ctx context.Context, states chan<- fsm.Bridge) {
 		select {
 		case states <- fsm.Bridge{
 			Ready: s.Ready && len(*b.clientAddrs.Load()) > 0, Serving: serving, Target: s.Target, Connections: s.Active,
-			Times: used.times, Lasted: used.lasted, Faults: b.targets.findFaults(time.Now()),
+			Times: used.times, Lasted: used.lasted, Faults: b.targets.findFaults(time.Now(), b.unlistedPorts()...),
 		}:
 		case <-ctx.Done():
 			return

@@ -4,6 +4,7 @@ package bridge
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -53,6 +54,8 @@ type site struct {
 	capabilities     []uintptr     // with which the bridge starts
 	timeout          time.Duration // of the client; short where HAProxy hangs
 	ports            string        // in buoy.yaml
+	program          string        // of the bridge; "": this build
+	frontends        string        // further sections of haproxy.cfg
 	group            string        // the folder of a control group for HAProxy; "": this process's
 
 	release chan struct{} // closed when downloads may end
@@ -150,7 +153,7 @@ func (s *site) startHAProxy(name, line string, args ...string) {
 		args = []string{"-db"} // one process
 	}
 	file := filepath.Join(s.dir, name+".cfg")
-	s.must(os.WriteFile(file, []byte(s.haproxyFile(name, line).String()), 0o644))
+	s.must(os.WriteFile(file, []byte(s.haproxyFile(name, line).String()+"\n"+s.frontends), 0o644))
 	b := &balancer{process: exec.Command(testutil.HAProxyPath(s.t), append(args, "-f", file)...)}
 	if s.group != "" {
 		b.process = exec.Command("sh", append([]string{"-c", `echo $$ >"$0/cgroup.procs"; exec haproxy "$@"`, s.group}, b.process.Args[1:]...)...)
@@ -228,7 +231,7 @@ func (s *site) startBridge(more string) {
 	s.t.Helper()
 	file, program := filepath.Join(s.dir, "buoy.yaml"), filepath.Join(s.dir, "buoy")
 	s.must(os.WriteFile(file, fmt.Appendf(nil, buoyConfig, s.dir, lb1, floatingIPv4, floatingIPv6, metadata, more, s.ports), 0o644))
-	s.must(exec.Command("cp", testutil.ReleaseBuoy(s.t), program).Run()) // nobody may not see this folder
+	s.must(exec.Command("cp", cmp.Or(s.program, testutil.ReleaseBuoy(s.t)), program).Run()) // nobody may not see this folder
 	s.bridge = exec.Command(program, "--config", file, "bridge")
 	s.bridge.Stderr = &s.log
 	s.bridge.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}, AmbientCaps: s.capabilities}

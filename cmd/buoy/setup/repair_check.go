@@ -32,7 +32,8 @@ func (s *Setup) offerCheckRepair(ctx context.Context, m *machineFacts, kind view
 	if kind == view.RepairPorts {
 		s.printOmittedPorts(p.haproxy)
 	}
-	edited, err := s.editConfig(m.config, s.chooseUpdate(m, p.haproxy, kind), p)
+	update := s.chooseUpdate(m, p.haproxy, kind)
+	edited, err := s.editConfig(m.config, update, p)
 	if err != nil {
 		return err
 	}
@@ -56,11 +57,14 @@ func (s *Setup) offerCheckRepair(ctx context.Context, m *machineFacts, kind view
 	if err := s.changeHAProxy(ctx, m, p); err != nil {
 		return err
 	}
-	if err := s.replaceConfig(ctx, m, edited); err != nil {
+	if err := s.replaceConfig(ctx, m, edited); err != nil || !needsNewBridge(update) {
 		return err
 	}
-	return s.runOnUnit(ctx, "try-restart", bridgeUnit) // The bridge reads buoy.yaml only when it starts.
+	return s.runOnUnit(ctx, "try-restart", bridgeUnit)
 }
+
+// needsNewBridge reports whether u changes a check, which the bridge reads only when it starts. It follows the ports by itself.
+func needsNewBridge(u config.Update) bool { return u.Socket != "" || u.Monitor != "" }
 
 // offerPortList offers to write HAProxy's ports into buoy.yaml. The old list may be intended, so it is no error if nobody can answer.
 func (s *Setup) offerPortList(ctx context.Context, m *machineFacts) error {
@@ -126,8 +130,10 @@ func (s *Setup) editConfig(c *config.Config, u config.Update, p *plan) (string, 
 		return edited, nil
 	}
 	s.printChanges(s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
-	s.printText("\nbuoy does not change %s: %v.\nSet these values:\n\n%s\nThen run:\n\n    sudo buoy reload\n    sudo systemctl try-restart buoy-bridge",
-		s.Config, manualReason, indentLines(values))
+	s.printText("\nbuoy does not change %s: %v.\nSet these values:\n\n%s\nThen run:\n\n    sudo buoy reload", s.Config, manualReason, indentLines(values))
+	if needsNewBridge(u) {
+		s.printText("    sudo systemctl try-restart buoy-bridge")
+	}
 	return "", errNothingChanged
 }
 
@@ -230,7 +236,7 @@ func (s *Setup) offerReload(ctx context.Context, m *machineFacts, withDaemon boo
 	if err != nil {
 		return fmt.Errorf("reload the daemon: %w", err)
 	}
-	if len(changed) == 0 {
+	if len(changed) == 0 || slices.Equal(changed, []string{"ports"}) {
 		return nil
 	}
 	return s.runOnUnit(ctx, "try-restart", bridgeUnit)

@@ -167,6 +167,7 @@ func TestRepairPortsKeepsAMonitorThatIsServed(t *testing.T) {
 	if want := strings.Replace(old, oldPorts, fmt.Sprintf("[%d]", f.port), 1); f.read("buoy.yaml") != want {
 		t.Errorf("got\n%s\nwant\n%s", f.read("buoy.yaml"), want)
 	}
+	f.wantActions("reload buoy") // The bridge follows the ports without a restart.
 }
 
 // TestConfigThatSetupMustNotChange: the file stays if it is not setup's to change, or if the daemon refuses the new one.
