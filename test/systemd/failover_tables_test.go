@@ -53,7 +53,10 @@ func TestFiguresOfFailovers(t *testing.T) {
 			buoyFromSetup, defaultKeepalived, tolerantKeepalived,
 		},
 		faults: []failoverFault{
-			{name: "HAProxy crashes, and systemd restarts it", begin: signalWorker(unix.SIGKILL)}, haproxyHangs, machineIsLost,
+			{name: "HAProxy crashes, and systemd restarts it", begin: signalWorker(unix.SIGKILL)},
+			haproxyHangs,
+			{name: "HAProxy hangs at 2,000 requests a second", begin: haproxyHangs.begin, end: haproxyHangs.end, isBusy: true},
+			machineIsLost,
 		},
 	})
 	publish(t, "README.md", "failovers", figures.Headline())

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"net/netip"
 	"os"
 	"runtime"
@@ -50,6 +51,8 @@ type failoverSystem struct {
 type failoverFault struct {
 	name       string
 	begin, end func(*machine)
+	// isBusy gives the site 2,000 further requests a second. The README has only the worse of this row and the one before it.
+	isBusy bool
 	// limits has the longest outage that each system may have. Systems beyond its end have no limit.
 	limits []time.Duration
 }
@@ -80,7 +83,7 @@ func (s *failoverScene) measureTable(figures *report.Failovers, table failoverTa
 		figures.Systems = append(figures.Systems, system.name)
 	}
 	for _, fault := range table.faults {
-		row := report.OutageRow{Fault: fault.name, Cloud: table.cloud, Systems: make([][]report.Trial, len(table.systems))}
+		row := report.OutageRow{Fault: fault.name, Cloud: table.cloud, IsVariant: fault.isBusy, Systems: make([][]report.Trial, len(table.systems))}
 		for range table.samples {
 			for i, system := range table.systems {
 				sample := s.takeSample(system, fault, table.cloud)
@@ -183,6 +186,11 @@ func (s *failoverScene) suffer(fault failoverFault, cloudTime time.Duration) rep
 	at, _ := s.deliver()
 	watchers.Go(func() { sample.Outage = lab.MeasureOutage(ctx, at+":80") })
 	watchers.Go(func() { sample.Moves = s.countMoves(ctx) })
+	if fault.isBusy {
+		for range 20 {
+			watchers.Go(func() { keepBusy(ctx, "http://"+at) })
+		}
+	}
 	time.Sleep(2*time.Second + rand.N(2*time.Second)) // The fault must not always meet the checks at the same point.
 	fault.begin(lb1)
 	if fault.end == nil {
@@ -200,6 +208,17 @@ func (s *failoverScene) suffer(fault failoverFault, cloudTime time.Duration) rep
 		s.t.Fatalf("%s: the client was not served at the end", fault.name)
 	}
 	return sample
+}
+
+// keepBusy requests url 100 times a second, on a connection that it keeps, until ctx ends.
+func keepBusy(ctx context.Context, url string) {
+	client := http.Client{Timeout: time.Second, Transport: &http.Transport{}}
+	defer client.CloseIdleConnections()
+	for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-tick {
+		if resp, err := client.Get(url); err == nil { // Requests fail during the fault.
+			resp.Body.Close()
+		}
+	}
 }
 
 // countMoves returns how often the address has changed its holder until ctx ends.

@@ -22,10 +22,14 @@ type OutageRow struct {
 	Fault   string
 	Cloud   time.Duration // until the address has moved
 	Systems [][]Trial     // in the order of Failovers.Systems
+	// IsVariant says that the row before this one has the same fault, under other conditions.
+	IsVariant bool
 }
 
-// Headline returns the README's table, which has only the median waits and whether the address moved.
+// Headline returns the README's table, which has only the median waits and whether the address moved. Of a row and its
+// variant, it has the longer wait of each system.
 func (f Failovers) Headline() []byte {
+	f.Rows = mergeVariants(f.Rows)
 	return f.tabulate(func(trials []Trial) string {
 		cell := ms(measure(trials, outage).P50)
 		if !slices.ContainsFunc(trials, func(t Trial) bool { return t.Moves > 0 }) {
@@ -33,6 +37,24 @@ func (f Failovers) Headline() []byte {
 		}
 		return cell
 	})
+}
+
+// mergeVariants returns rows without the variants. Each system gets the trials of a variant if their median wait is longer.
+func mergeVariants(rows []OutageRow) (merged []OutageRow) {
+	for _, row := range rows {
+		if !row.IsVariant {
+			row.Systems = slices.Clone(row.Systems)
+			merged = append(merged, row)
+			continue
+		}
+		worst := merged[len(merged)-1].Systems
+		for i, trials := range row.Systems {
+			if measure(trials, outage).P50 > measure(worst[i], outage).P50 {
+				worst[i] = trials
+			}
+		}
+	}
+	return merged
 }
 
 // Markdown returns the whole table, and how it was measured.

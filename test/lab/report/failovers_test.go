@@ -20,3 +20,16 @@ func TestFailoversTellOfEachMove(t *testing.T) {
 		}
 	}
 }
+
+func TestHeadlineHasTheWorseVariant(t *testing.T) {
+	short, long := []Trial{{Outage: at(30)}}, []Trial{{Outage: at(200)}}
+	f := Failovers{Systems: []string{"a", "b"}, Rows: []OutageRow{
+		{Fault: "hang", Systems: [][]Trial{short, long}}, {Fault: "busy", Systems: [][]Trial{long, short}, IsVariant: true},
+	}}
+	if got, want := string(f.Headline()), "| hang | 200 ms, no move | 200 ms, no move |\n"; !strings.HasSuffix(got, want) {
+		t.Errorf("the headline lacks %q:\n%s", want, got)
+	}
+	if got := string(f.Markdown()); !strings.Contains(got, "| hang | 30 /") || !strings.Contains(got, "| busy | 200 /") {
+		t.Errorf("the table lacks a row:\n%s", got)
+	}
+}
