@@ -20,6 +20,12 @@ func (s *Sockets) queueAtDevices(address netip.AddrPort) (waiting int, listening
 	return waiting, listening, err
 }
 
+// CanArriveAt is canArriveAt for the name of a device. It reports true if there is no such device.
+func CanArriveAt(name string, ip netip.Addr) bool {
+	device, err := net.InterfaceByName(name)
+	return err != nil || canArriveAt(device.Index, ip)
+}
+
 // canArriveAt reports whether connections to ip may arrive at the device with this index. If ip is on lo or on no device, as
 // a floating IP is, connections may arrive at any device.
 func canArriveAt(device int, ip netip.Addr) bool {

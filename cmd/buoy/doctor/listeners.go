@@ -45,9 +45,12 @@ func (d *doctor) examineSitePorts() []Finding {
 		return nil // examineBridge or examineHAProxyConfig says why.
 	}
 	haproxy := in.HAProxy
+	if _, known := in.ListClientPorts(); !known {
+		return nil // A bind line may have any port, so another list of ports would be a guess.
+	}
 	plan := haproxy.Propose(in.HAProxyHost())
 	if len(plan.Ports) == 0 {
-		return []Finding{newWarning("arrival", "see which frontend is disabled, or has no servers",
+		return []Finding{newWarning("arrival", "see which frontend is disabled, or has no servers; if it binds to a host name or an interface, list its port under `ports`",
 			"HAProxy serves no clients: in %s, port %s only answers the check", haproxy.Path, haproxycfg.FormatPorts(ports))}
 	}
 	isNamed := func(port uint16) bool { return slices.Contains(ports, port) }
@@ -182,7 +185,8 @@ func (d *doctor) describeBalancer() string {
 // listenRemedy returns what to do if the load balancer does not listen at the address at. The remedy also mentions the
 // key ports, because the port may be one that only a health check uses.
 func (d *doctor) listenRemedy(at string) string {
-	remedy := fmt.Sprintf(`add "bind %s" to the frontend in haproxy.cfg, then: "systemctl reload haproxy"`, at)
+	remedy := fmt.Sprintf(`if clients use that port, add "bind %s" to the frontend in haproxy.cfg, with the word transparent and the `+
+		`options of that port's other bind line, such as ssl and crt, then: "systemctl reload haproxy"`, at)
 	if !d.checksHAProxy() {
 		remedy = "make it listen there too"
 	}

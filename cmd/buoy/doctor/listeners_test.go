@@ -145,3 +145,24 @@ func TestWrongPrivateAddress(t *testing.T) {
 		t.Errorf("%+v", found)
 	}
 }
+
+// TestArrivalGivesNoAdviceOnAGuess has a further port that is not, or may not be, for the clients of the floating IP.
+func TestArrivalGivesNoAdviceOnAGuess(t *testing.T) {
+	d := arrivalDoctor(t, dotest.Droplet{})
+	d.Path, d.Config.FloatingIPs, d.Config.Provider.Cloud = "buoy.yaml", []netip.Addr{netip.MustParseAddr(elsewhere)}, nil
+	const serve = "http-request return status 200"
+	site, other := fmt.Sprintf("%s:%d", elsewhere, d.Config.Ports[0]), testutil.FreePort(t).Port()
+	for _, binds := range [][2]string{
+		{site, fmt.Sprintf("localhost:%d", other)},
+		{site, fmt.Sprintf(":%d interface lo", other)},
+		{"ip@" + site, fmt.Sprintf("127.0.0.1:%d", other)},
+		{"ip@" + site, fmt.Sprintf("%s:%d", elsewhere, other)},
+	} {
+		t.Run(binds[0]+" and "+binds[1], func(t *testing.T) {
+			pid, stop := startHAProxy(t, "bind "+binds[0], serve, "listen other", "bind "+binds[1], serve)
+			defer stop()
+			d.healthResults = func() checkResults { return checkResults{found: []Finding{newOK("check haproxy", "")}, process: pid} }
+			d.wantArrival(t)
+		})
+	}
+}

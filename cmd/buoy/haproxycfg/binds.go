@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// bind is a TCP address of a bind line.
+// bind is an address of a bind line that is for TCP, or may be.
 type bind struct {
 	line
 	section             *section
@@ -19,6 +19,9 @@ type bind struct {
 }
 
 var hostPorts = regexp.MustCompile(`^(.*):(\d{1,5})(?:-(\d{1,5}))?$`)
+
+// otherProtocol matches the addresses that are certainly not for TCP: Unix sockets, UDP and QUIC.
+var otherProtocol = regexp.MustCompile(`^(/|unix@|uxst@|uxdg@|abns|udp|quic|dgram\+)`)
 
 // readBinds returns the TCP addresses of the section's bind lines, except those for another network namespace.
 func (s *section) readBinds() (all []bind) {
@@ -41,23 +44,23 @@ func (s *section) readBinds() (all []bind) {
 	return all
 }
 
-// parseBind parses one address of a bind line. ok is false if the address is not for TCP.
+// parseBind parses one address of a bind line. ok is false if the address is not for TCP. Nothing is known about an address with
+// another prefix than those below, such as fd@9.
 func parseBind(text string) (b bind, ok bool) {
 	family, rest, typed := strings.Cut(text, "@")
 	if !typed {
 		family, rest = "", text
 	}
-	if strings.HasPrefix(rest, "/") || !slices.Contains([]string{"", "ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family) {
-		return b, false
-	}
 	m := hostPorts.FindStringSubmatch(rest)
-	if m == nil {
-		return b, true
+	if m == nil || !slices.Contains([]string{"", "ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family) {
+		return b, !otherProtocol.MatchString(text)
 	}
 	b.firstPort, _ = strconv.Atoi(m[2]) // The pattern has matched only digits.
 	b.lastPort, _ = strconv.Atoi(m[3])  // Without a range, the text is empty and gives 0.
 	b.lastPort = max(b.firstPort, b.lastPort)
 	switch host := strings.Trim(m[1], "[]"); {
+	case host == "localhost":
+		b.addr = loopback
 	case host != "" && host != "*":
 		b.addr, _ = netip.ParseAddr(host) // A host name gives the invalid Addr, which means unknown.
 		b.addr = b.addr.Unmap()
@@ -67,6 +70,11 @@ func parseBind(text string) (b bind, ok bool) {
 		b.addr = netip.IPv4Unspecified()
 	}
 	return b, true
+}
+
+// hasKnownAddress reports whether the line itself shows where the bind listens. A name or an interface may be public or private.
+func (b bind) hasKnownAddress() bool {
+	return b.addr.IsValid() && (!b.addr.IsUnspecified() || !b.hasOption("interface"))
 }
 
 // isWildcardFor reports whether the bind listens at all addresses of the family of ip.

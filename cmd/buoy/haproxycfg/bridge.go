@@ -82,7 +82,7 @@ func (f *file) findClientBinds(h Host) (found []bind) {
 		local := slices.Contains(h.LocalAddrs, b.addr)
 		certain := b.addr.IsUnspecified() || (local && b.addr != h.Private)
 		possible := local || !b.addr.IsValid()
-		if certain || (possible && f.hasSite(b.section)) {
+		if certain || (possible && f.hasSite(b.section) && !h.ignores(b)) {
 			found = append(found, b)
 		}
 	}

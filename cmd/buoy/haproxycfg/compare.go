@@ -60,14 +60,14 @@ func (r *Running) ListClientPorts(h Host) (ranges [][2]uint16, known bool) {
 			continue
 		}
 		for _, b := range s.binds {
-			getsClients := func(local netip.Addr) bool { return !b.addr.IsValid() || b.addr == local || b.isWildcardFor(local) }
+			getsClients := func(local netip.Addr) bool { return !b.hasKnownAddress() || b.addr == local || b.isWildcardFor(local) }
 			ports := [2]uint16{uint16(b.firstPort), uint16(b.lastPort)}
 			switch {
 			case !slices.ContainsFunc(h.LocalAddrs, getsClients), slices.Contains(ranges, ports):
 				continue
 			case b.firstPort == 0:
 				return nil, false
-			case b.isOpen():
+			case b.isOpen() && !h.ignores(b):
 				ranges = append(ranges, ports)
 			}
 		}

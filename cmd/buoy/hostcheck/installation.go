@@ -79,7 +79,9 @@ func StoppedBridge(member string) view.Finding {
 
 // HAProxyHost returns this machine's addresses in the form that package haproxycfg takes.
 func (in Installation) HAProxyHost() haproxycfg.Host {
-	return haproxycfg.Host{Private: in.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, CanOpenSocket: func(string) bool { return true }}
+	return haproxycfg.Host{
+		Private: in.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, Ports: in.Config.Ports, CanOpenSocket: func(string) bool { return true },
+	}
 }
 
 // findHAProxyCheck returns the first check of HAProxy in the configuration, or nil if there is no such check.

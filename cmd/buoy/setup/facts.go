@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -234,5 +235,6 @@ func filterPrivateAddrs(own []netip.Prefix, moving []netip.Addr) []string {
 // newHAProxyHost returns what package haproxycfg has to know about this machine. localAddrs are the addresses at which
 // packets for the floating IPs arrive.
 func (s *Setup) newHAProxyHost(m *machineFacts, localAddrs []netip.Addr) haproxycfg.Host {
-	return haproxycfg.Host{Private: m.private, LocalAddrs: localAddrs, CanOpenSocket: s.Machine.canDaemonOpen, SocketDir: findSocketDir()}
+	ports := cmp.Or(m.config, &config.Config{}).Ports
+	return haproxycfg.Host{Private: m.private, LocalAddrs: localAddrs, Ports: ports, CanOpenSocket: s.Machine.canDaemonOpen, SocketDir: findSocketDir()}
 }
