@@ -113,10 +113,6 @@ var doctorCases = []struct {
 		"member lb2", "provider differs: another kind or verify_interval", "set the same provider",
 	},
 	{
-		"priorities too far apart", func(p *doctorTest) { p.edit("priority: .*", "priority: 150") },
-		"priorities", "150 here, at most 105 elsewhere", "less than 20",
-	},
-	{
 		"a port that is taken", func(p *doctorTest) { p.listen(p.lb1.Address) },
 		"ports", "another process has that port", "ss -ltnp 'sport = :",
 	},

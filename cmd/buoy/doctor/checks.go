@@ -143,15 +143,11 @@ func explainUndefinedSocket(socket, file string, named []string) (found, remedy 
 	}
 	path := socket
 	var todo []string
-	switch i := slices.IndexFunc(named, func(path string) bool { return unix.Access(path, unix.W_OK) == nil }); {
-	case i >= 0:
+	if i := slices.IndexFunc(named, func(path string) bool { return unix.Access(path, unix.W_OK) == nil }); i >= 0 {
 		path = named[i]
-	case len(named) > 0: // The socket needs a restart, because a reload would keep its mode.
-		path = named[0]
-		todo = append(todo, fmt.Sprintf("write `mode 660 group haproxy` into the line `stats socket %s` of %s, then: \"systemctl restart haproxy\"", path, file))
-	default:
+	} else { // The other sockets stay as they are, because other programs may rely on their rights.
 		if _, err := os.Stat(filepath.Dir(socket)); err != nil {
-			path = "/var/lib/haproxy/stats" // RHEL has the socket there.
+			path = "/var/lib/haproxy/" + haproxycfg.SocketName // RHEL has its sockets there.
 		}
 		todo = append(todo, fmt.Sprintf("write `stats socket %s mode 660 group haproxy level user` into the section global of %s, then: \"systemctl reload haproxy\"",
 			path, file))
@@ -166,14 +162,11 @@ func explainUndefinedSocket(socket, file string, named []string) (found, remedy 
 func findSocketRemedy(socket, user, cause string) string {
 	if errors.Is(unix.Access(socket, unix.W_OK), os.ErrPermission) {
 		// In Debian's haproxy.cfg the socket has the group root. buoy's user is in the group haproxy.
-		return fmt.Sprintf("in /etc/haproxy/haproxy.cfg: stats socket %s mode 660 group haproxy; then systemctl restart haproxy; id %s must show that group",
-			socket, user)
+		return fmt.Sprintf("in /etc/haproxy/haproxy.cfg, keep the other words of this line, or add a second socket if a program needs its group: "+
+			"stats socket %s mode 660 group haproxy; then systemctl restart haproxy, which cuts its connections; id %s must show that group", socket, user)
 	}
 	if cause == fsm.CauseGone {
 		return ""
-	}
-	if _, err := os.Stat(filepath.Dir(socket)); errors.Is(err, os.ErrNotExist) {
-		return "HAProxy's packages for RHEL create no /run/haproxy: write `stats socket /var/lib/haproxy/stats mode 660 group haproxy` in haproxy.cfg, and `socket: /var/lib/haproxy/stats` in buoy.yaml"
 	}
 	// A reload does not replace a socket that was deleted.
 	return fmt.Sprintf("grep -r 'stats socket' /etc/haproxy must show %s; then: \"systemctl restart haproxy\"", socket)

@@ -18,10 +18,10 @@ func (r *Running) DescribeUncheckedServers() string {
 		return ""
 	case 1:
 		return fmt.Sprintf("server %s has no `check` in haproxy.cfg, so buoy treats it as working even when it is down. "+
-			"Add `check` to its line", names[0])
+			"Add `check` to its line, unless the server runs only now and then, as certbot's does", names[0])
 	}
 	return fmt.Sprintf("%d servers, such as %s, have no `check` in haproxy.cfg, so buoy treats them as working even when they are down. "+
-		"Add `check` to their lines", len(names), names[0])
+		"Add `check` to their lines, except for servers that run only now and then, as certbot's does", len(names), names[0])
 }
 
 // listUncheckedServers returns the section's servers that have no health check, as backend/server.
