@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -275,10 +276,11 @@ func (c *conversion) explainIgnoredPriorities() {
 	}
 }
 
-// explainTiming writes a comment on advert_int, which has no direct counterpart in buoy.
+// explainTiming writes a comment on the timers. advert_int has no direct counterpart in buoy.
 func (c *conversion) explainTiming() {
+	about := "Without timing, buoy has shorter timers than keepalived"
 	if n := c.readLast("advert_int"); n != nil {
-		c.writeComment(0, "advert_int %s (%s): buoy has timing instead. For a new cluster, add on all members: timing: {heartbeat: 900ms}",
-			n.arg(1), c.formatPosition(n.at))
+		about = fmt.Sprintf("advert_int %s (%s): buoy has timing instead", n.arg(1), c.formatPosition(n.at))
 	}
+	c.writeComment(0, "%s. For a new cluster, add on all members: timing: {heartbeat: 900ms}", about)
 }

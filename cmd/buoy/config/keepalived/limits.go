@@ -44,10 +44,15 @@ var (
 		`\bifconfig [^\n;|&]*\b(down|del)\b|\bifdown |\bnmcli [^\n;|&]* -ipv[46]\.addr`)
 )
 
-// explainLimits writes a TODO for each thing that the program does and that cannot work under buoy.
+// explainLimits writes a TODO for each thing that the program does and that cannot work under buoy. It also says if
+// buoy runs more of the command than keepalived did.
 func (c *conversion) explainLimits(indent int, p program) {
 	if p.ownerOnly {
 		c.writeComment(indent, "TODO: chmod a+rx %s (%s), because the daemon's user cannot run it", p.name, c.formatPosition(p.at))
+	}
+	if p.flaw == needsShell {
+		c.writeComment(indent, "keepalived ran only %s (%s), with the rest as its arguments. Here a shell runs all of it, so it may now fail",
+			p.name, c.formatPosition(p.at))
 	}
 	for _, limit := range sandboxLimits {
 		if limit.pattern.MatchString(p.text) && (!limit.allowedWithLayer2 || !c.usesLayer2) {

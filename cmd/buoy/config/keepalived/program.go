@@ -32,6 +32,9 @@ func inspectProgram(n *statement) program {
 // unquoted is a flaw that only keepalived.conf can have.
 const unquoted command.Flaw = "has arguments without quotation marks"
 
+// needsShell is the flaw of a line such as "a && b", which newProgram gives a shell.
+const needsShell = command.NeedsShell
+
 // newProgram repairs the command argv, and reads the scripts that it names. unquotedArgs are the arguments that stand
 // outside of the quotation marks in keepalived.conf.
 func newProgram(at position, argv, unquotedArgs []string) program {
@@ -127,7 +130,7 @@ func findMainProgram(argv []string) string {
 func (c *conversion) explainFlaw(indent int, p program, isCheck bool) {
 	did := "cannot start it"
 	switch {
-	case p.flaw == "", p.flaw == command.NeedsShell: // The command that follows has its shell.
+	case p.flaw == "", p.flaw == needsShell: // explainLimits speaks of the shell, if the command is taken over.
 		return
 	case p.flaw == command.NotInstalled:
 		did = "cannot run it, either. TODO: install it"

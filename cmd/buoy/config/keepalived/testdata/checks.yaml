@@ -6,6 +6,8 @@ node:
   listen: 10.114.0.2
 peers: [10.114.0.3, 10.114.0.4]
 
+# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
+
 floating_ips: [10.114.0.100]
 provider:
   # needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md
@@ -46,6 +48,7 @@ checks:
     weight: 20
     reverse: true
   - name: pipeline
+    # keepalived ran only ip (checks.conf:31), with the rest as its arguments. Here a shell runs all of it, so it may now fail
     command: [/bin/sh, -c, "ip route | grep -q default"] # runs as the daemon's user (checks.conf:31)
     interval: 1s
   # TODO: unused (checks.conf:34) is tracked by no instance, so keepalived ignores it; add it if it should count

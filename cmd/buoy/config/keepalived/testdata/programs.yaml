@@ -7,6 +7,7 @@ node:
 peers: [10.0.0.6]                   # TODO: add a third member, such as a witness: two do not survive the loss of one
 
 priority: 120
+# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 floating_ips: [10.0.0.100]
 provider:
@@ -28,6 +29,7 @@ checks:
     # runs as the daemon's user (programs.conf:10)
     command: [/bin/sh, -e, /etc/keepalived/not-executable.sh]
   - name: pipe
+    # keepalived ran only ss (programs.conf:14), with the rest as its arguments. Here a shell runs all of it, so it may now fail
     command: [/bin/sh, -c, "ss -ltn | grep ':80 '"] # runs as the daemon's user (programs.conf:14)
   - name: loose
     # /usr/bin/curl has arguments without quotation marks (programs.conf:18): keepalived runs it without them
