@@ -40,7 +40,7 @@ var reasonTemplates = map[Code]string{
 	ReasonServesBetter:  "{holder} could not serve {detail}",
 	ReasonCutOff:        "{holder} was unreachable from outside ({detail})",
 	ReasonAddressSilent: "{ip} was unreachable on {holder} ({detail})",
-	ReasonRefused:       "the cloud [has refused|refused] to move {ip} to {member}",
+	ReasonRefused:       "{ip} could not be moved to {member}",
 
 	// Why an address stays at a holder that has a fault.
 	ReasonNoneEligible:    "no member can take the address",

@@ -158,3 +158,14 @@ func TestPageListsFaultsAndMoves(t *testing.T) {
 		t.Errorf("a long list has the faults %s, want %s", got, want)
 	}
 }
+
+func TestMoveOfRemovedAddressNamesIt(t *testing.T) {
+	node := newPastNode()
+	removed := view.Transition{At: minutesAgo(100), IP: node.history[0].IP.Next(), To: "lb3"}
+	node.history = append([]view.Transition{removed}, node.history...)
+	body, _ := pageOf(t, node)
+	list := visibleText(findOnPage(body, `(?s)<ol[^>]*>(.*?)</ol>`))
+	if !strings.Contains(list, "nobody → lb3 "+removed.IP.String()) || strings.Contains(list, node.history[1].IP.String()) {
+		t.Errorf("want only the removed address named in %q", list)
+	}
+}

@@ -13,6 +13,6 @@ func MissingPortsFinding(member string, ports []uint16, other string) Finding {
 		names = append(names, fsm.PortName(port))
 	}
 	return NewSharedFinding(PortMissing, member, "HAProxy on {subject} does not serve clients at %s, although %s does", fsm.ListNames(names, len(ports)), other).
-		Advise("give haproxy.cfg the same bind lines on all balancers, and reload HAProxy where you have changed it: %s",
+		Advise("give haproxy.cfg bind lines for the same ports on all balancers, and reload HAProxy where you have changed it: %s",
 			remedy.Command("sudo systemctl reload haproxy"))
 }

@@ -21,6 +21,8 @@ func (s Status) findSuccessor() *Successor {
 	switch {
 	case s.Paused != nil:
 		obstacle = ". It does not take over during the pause"
+	case first.ID == s.Raft.Leader:
+		// It goes without saying that the successor needs its own daemon.
 	case s.Pair && !first.Voter, s.Raft.Tolerates == 0 && !s.Pair:
 		obstacle = ". It can take over only while buoy runs on " + s.Raft.Leader
 	}

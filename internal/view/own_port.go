@@ -36,7 +36,7 @@ func (s Status) isAboutOwnSilence(f Finding) bool {
 func ClosedPortFinding(from string, target Member) Finding {
 	port := portOf(target.Address)
 	return NewSharedFinding(PortClosed, target.ID, "%s cannot open a new connection to {subject} on port %s, which a failover needs", from, port).
-		Advise("allow this port between all members, in the firewalls of both machines and of the network. With ufw, there: %s",
+		adviseOnSubject("allow this port between all members, in the firewalls of both machines and of the network. With ufw, on {subject}: %s",
 			remedy.Commandf("sudo ufw allow %s/tcp", port))
 }
 
