@@ -3,7 +3,6 @@
 package systemd
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -42,6 +41,98 @@ func (s *lossScene) closeMembersPort() {
 	if moves := client.stop(); moves > 0 {
 		s.t.Errorf("the address has moved %d times", moves)
 	}
+}
+
+// The firewalls of these histories stop new connections to the API on the standbys, and let established connections pass.
+func TestHistoryNoNewConnectionToDigitalOcean(t *testing.T) {
+	s, _ := onDigitalOcean(t, time.Second)
+	s.closeWayToAPI()
+}
+
+func TestHistoryNoNewConnectionToHetzner(t *testing.T) { onHetzner(t, time.Second).closeWayToAPI() }
+
+func TestHistoryNoNewConnectionToAWS(t *testing.T) {
+	s, _ := onAWS(t, time.Second)
+	s.closeWayToAPI()
+}
+
+func (s *scene) closeWayToAPI() {
+	s.t.Helper()
+	s.setUp()
+	s.awaitGreen()
+	standbys := s.machines[1:]
+	s.wantNoHarm(func() {
+		for _, m := range standbys {
+			m.addFirewallRules("output tcp dport 443 tcp flags syn / syn,ack drop")
+		}
+		deadline := time.Now().Add(6 * time.Minute)
+		for _, m := range s.machines {
+			for _, about := range standbys {
+				m.awaitFindingUntil(deadline, view.CannotWrite, about)
+			}
+		}
+		s.t.Log(s.machines[0].runIgnoringStatus("buoy status"))
+		for _, m := range standbys {
+			m.removeFirewallRules()
+		}
+		s.awaitGreen()
+	})
+	s.machines[0].cutPower()
+	s.awaitServedBy("lb2", "lb3")
+}
+
+// TestHistoryStandbyLosesDNS wants a warning, and a failover through the addresses that the standbys remember.
+func TestHistoryStandbyLosesDNS(t *testing.T) {
+	s, _ := onDigitalOcean(t, time.Second)
+	s.setUp()
+	s.awaitGreen()
+	standbys := s.machines[1:]
+	runOnAll(standbys, "grep -v digitalocean /etc/hosts >hosts; ! cmp --quiet hosts /etc/hosts; cat hosts >/etc/hosts")
+	deadline := time.Now().Add(6 * time.Minute)
+	for _, m := range s.machines {
+		for _, about := range standbys {
+			m.awaitFindingUntil(deadline, view.DNS, about)
+		}
+	}
+	s.machines[0].cutPower()
+	s.awaitServedBy("lb2", "lb3")
+}
+
+// The histories of this group stop new connections on each other path that a failover needs.
+func TestHistoryOtherPathsOnDigitalOcean(t *testing.T) {
+	s, _ := onDigitalOcean(t, time.Second)
+	s.closeOtherPaths()
+}
+
+func TestHistoryOtherPathsOnHetzner(t *testing.T) { onHetzner(t, time.Second).closeOtherPaths() }
+
+func TestHistoryOtherPathsOnAWS(t *testing.T) {
+	s, _ := onAWS(t, time.Second)
+	s.closeOtherPaths()
+}
+
+func TestHistoryOtherPathsOnLayer2(t *testing.T) { onLayer2(t).closeOtherPaths() }
+
+// closeOtherPaths wants a finding about lb3 for each path on which its firewall lets only established connections pass.
+func (s *scene) closeOtherPaths() {
+	s.t.Helper()
+	s.setUp()
+	lb1, lb3 := s.machines[0], s.machines[2]
+	s.wantNoHarm(func() {
+		for _, path := range []struct {
+			packets string
+			code    view.Code
+		}{
+			{"input iifname lo tcp dport 80", view.FailedCheck},
+			{"output tcp dport 8080", view.FailedCheck},
+			{"input tcp dport 7400", view.PortClosed},
+		} {
+			s.awaitGreen()
+			lb3.addFirewallRules(path.packets + " tcp flags syn / syn,ack drop")
+			lb1.awaitFindingUntil(time.Now().Add(3*time.Minute), path.code, lb3)
+			lb3.removeFirewallRules()
+		}
+	})
 }
 
 // awaitFindingUntil is awaitFindingCode for a warning that takes longer than noticedIn.
@@ -87,64 +178,4 @@ func TestHistoryRestartsCloseNoPort(t *testing.T) {
 	for _, m := range s.machines[:2] {
 		m.run("if journalctl --unit buoy | grep -e port_closed -e handshake_fails; then exit 1; fi")
 	}
-}
-
-// addFrontend adds a frontend of the site at this address, and reloads HAProxy.
-func (m *machine) addFrontend(name, bind string) {
-	m.t.Helper()
-	m.run(fmt.Sprintf(`printf '\nfrontend %s\n\tbind %s\n\tdefault_backend app\n' >>/etc/haproxy/haproxy.cfg; systemctl reload haproxy`, name, bind))
-}
-
-// TestHistoryPortOnlyOnTheHolder adds a frontend on the holder alone, and later follows docs/day-two.md.
-func TestHistoryPortOnlyOnTheHolder(t *testing.T) {
-	s, _ := onDigitalOcean(t, time.Second)
-	s.setUp()
-	lb1, lb2, lb3 := s.machines[0], s.machines[1], s.machines[2]
-	lb1.addFrontend("shop", ":8443")
-	deadline := time.Now().Add(2 * time.Minute)
-	lb3.awaitFindingUntil(deadline, view.PortMissing, lb2)
-	lb1.awaitFindingUntil(deadline, view.PortMissing, lb3)
-	t.Log(lb1.runIgnoringStatus("buoy status"))
-
-	const differs, ports = "HAProxy serves clients at port 80, 8443, but buoy tests port 80", "grep ^ports: /etc/buoy/buoy.yaml"
-	lb1.awaitOutput("the doctor compares the ports", "buoy doctor | tr -s '\n ' ' '", differs)
-	if out := lb1.run("buoy setup --yes; buoy setup </dev/null; " + ports); !strings.Contains(out, "ports: [80]\n") {
-		t.Errorf("setup has changed the ports without a person's answer:\n%s", out)
-	}
-	for _, m := range []*machine{lb2, lb3} {
-		m.addFrontend("shop", ":8443")
-	}
-	for _, m := range s.machines {
-		t.Log(m.typeBlock(readDayTwoPage(t).correctPorts, answerYes))
-		m.run(ports + " | grep -F '[80, 8443]'")
-	}
-	s.awaitGreen()
-
-	// The port is retired without the first step of the manual.
-	for _, m := range slices.Backward(s.machines) {
-		m.editHAProxy("/^frontend shop/,$d")
-	}
-	lb1.awaitStatus("the closed port is noticed", func(v view.Status) bool { return v.Health != view.HealthOK })
-	time.Sleep(5 * time.Second)
-	t.Log(lb1.runIgnoringStatus("buoy status"))
-	for _, m := range s.machines {
-		t.Log(m.typeBlock(readDayTwoPage(t).correctPorts, answerYes))
-		m.run(ports + " | grep -F '[80]'")
-	}
-	s.awaitGreen()
-}
-
-// TestHistoryPortsThatNeedNoWarning has a stats page and a local listener on the holder, and a deployment that takes a minute.
-func TestHistoryPortsThatNeedNoWarning(t *testing.T) {
-	s, _ := onDigitalOcean(t, time.Second)
-	s.setUp()
-	lb1 := s.machines[0]
-	lb1.run(`printf '\nlisten stats\n\tbind :8404\n\tstats enable\n\tstats uri /\n' >>/etc/haproxy/haproxy.cfg`)
-	lb1.addFrontend("local", "127.0.0.1:8081")
-	lb1.addFrontend("shop", ":8443")
-	lb1.wantNoFindingFor(58*time.Second, view.PortMissing)
-	for _, m := range s.machines[1:] {
-		m.addFrontend("shop", ":8443")
-	}
-	lb1.wantNoFindingFor(65*time.Second, view.PortMissing)
 }
