@@ -24,14 +24,14 @@ import (
 
 // load is a number of clients, each of which sends one request after the other, on new connections.
 type load struct {
-	name     string
+	name     string // short and without a comma, because it is part of the path of HAProxy's socket
 	clients  int
 	interval time.Duration // between the requests of a client; if it is 0, they use TLS and never pause
 }
 
 var loads = []load{
-	{"20 requests a second", 1, 50 * time.Millisecond},
-	{"2,000 requests a second", 20, 10 * time.Millisecond},
+	{"20 a second", 1, 50 * time.Millisecond},
+	{"2000 a second", 20, 10 * time.Millisecond},
 	{"saturated", 32, 0},
 }
 
@@ -44,7 +44,7 @@ func TestFiguresOfHangs(t *testing.T) {
 	}
 	for _, l := range loads {
 		for _, build := range []struct{ name, program string }{{releases.Newest, previous}, {"this build", ""}} {
-			t.Run(l.name+", "+build.name, func(t *testing.T) {
+			t.Run(l.name+" "+build.name, func(t *testing.T) {
 				s := newNetwork(t)
 				s.program, s.timeout = build.program, time.Second
 				s.startHAProxy("lb1", "no log")
