@@ -3,9 +3,13 @@
 package bridge
 
 import (
+	"fmt"
+	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -18,6 +22,21 @@ func TestE2EABusyHAProxyKeepsItsClients(t *testing.T) {
 	for range 16 { // other programs on the machine
 		s.start(s.lb1, exec.Command("sh", "-c", "while :; do :; done"))
 	}
+	s.keepHAProxyBusy()
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", s.haproxy["lb1"].process.Process.Pid))
+	s.must(err)
+	for _, thread := range threads { // HAProxy now gets hardly any processor time.
+		id, _ := strconv.Atoi(thread.Name())
+		s.must(syscall.Setpriority(syscall.PRIO_PROCESS, id, 19))
+	}
+	s.keepHAProxyBusy()
+	if log := s.log.String(); strings.Contains(log, "bridge on") {
+		t.Error("the bridge took its clients away")
+	}
+}
+
+// keepHAProxyBusy sends as many requests as HAProxy answers, for some seconds.
+func (s *site) keepHAProxyBusy() {
 	const clients = 32
 	end := time.Now().Add(5 * time.Second)
 	var all sync.WaitGroup
@@ -32,7 +51,4 @@ func TestE2EABusyHAProxyKeepsItsClients(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if log := s.log.String(); strings.Contains(log, "bridge on") {
-		t.Error("the bridge took its clients away")
-	}
 }
