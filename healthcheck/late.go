@@ -60,7 +60,8 @@ func (h *HAProxy) excuseLateness(ctx context.Context, r Result, s socketResult, 
 		return r
 	}
 	l.lateSince = fsm.Earliest(l.lateSince, start.at)
-	if !h.hasBeenBusy(start) {
+	// Without processor time, HAProxy loses the address. But the bridge would only add to the load of its machine.
+	if !h.hasBeenBusy(start) && (!h.LifeOnly || !h.waitsForProcessor()) {
 		return r
 	}
 	if s.answer != answered {
