@@ -27,7 +27,7 @@ func (t *Transport) sendThroughPool(req *http.Request) (*http.Response, error) {
 		pool = t.Clone()
 	}
 	var sender http.RoundTripper = pool
-	if t.hasToken {
+	if t.kind.HasToken() {
 		sender = &oauth2.Transport{Source: t.token, Base: pool}
 	}
 	resp, err := sender.RoundTrip(req)
