@@ -60,14 +60,15 @@ func (h *HAProxy) excuseLateness(ctx context.Context, r Result, s socketResult, 
 		return r
 	}
 	l.lateSince = fsm.Earliest(l.lateSince, start.at)
-	// Without processor time, HAProxy loses the address. But the bridge would only add to the load of its machine.
-	if !h.hasBeenBusy(start) && (!h.LifeOnly || !h.waitsForProcessor()) {
+	// A HAProxy that gets no processor time loses the address. But the bridge would only add to the load of its machine.
+	mayBeStarved := h.LifeOnly && h.waitsForProcessor()
+	if !h.hasBeenBusy(start) && !mayBeStarved {
 		return r
 	}
 	if s.answer != answered {
 		h.askPatiently(ctx)
 	}
-	if time.Since(l.lateSince) >= overloadTime {
+	if time.Since(l.lateSince) >= overloadTime && !mayBeStarved {
 		return r
 	}
 	return Result{State: SoftFailure, Cause: fsm.CauseSaturated, Output: "saturated: it uses all the processor time that it gets, and answers late"}
