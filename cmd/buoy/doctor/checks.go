@@ -169,5 +169,5 @@ func findSocketRemedy(socket, user, cause string) string {
 		return ""
 	}
 	// A reload does not replace a socket that was deleted.
-	return fmt.Sprintf("grep -r 'stats socket' /etc/haproxy must show %s; then: \"systemctl restart haproxy\"", socket)
+	return fmt.Sprintf("grep -r 'stats socket' /etc/haproxy must show %s; then: \"systemctl restart haproxy\". On RHEL, which has no /run/haproxy, give that line the path /var/lib/haproxy/stats, and write `socket: /var/lib/haproxy/stats` in buoy.yaml", socket)
 }
