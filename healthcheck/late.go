@@ -60,7 +60,8 @@ func (h *HAProxy) excuseLateness(ctx context.Context, r Result, s socketResult, 
 		return r
 	}
 	l.lateSince = fsm.Earliest(l.lateSince, start.at)
-	// A HAProxy that gets no processor time loses the address. But the bridge would only add to the load of its machine.
+	// The daemon moves the address away from a HAProxy that gets no processor time. The bridge stays off, because relaying
+	// would add to the load of the same machine.
 	mayBeStarved := h.LifeOnly && h.waitsForProcessor()
 	if !h.hasBeenBusy(start) && !mayBeStarved {
 		return r
