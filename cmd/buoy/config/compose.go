@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ const NewClusterTiming = "timing: {heartbeat: " + newClusterHeartbeat + "}\n"
 type MachineSettings struct {
 	Node Node // Listen is required. Fields that are zero get their defaults.
 	// Socket, Monitor, Insecure and MonitorOptional are keys of the haproxy check. If Socket and Monitor are both empty,
-	// the check stays as it is in the shared configuration.
+	// the checks stay as they are in the shared configuration.
 	Socket, Monitor string
 	Insecure        bool
 	MonitorOptional bool
@@ -40,12 +41,7 @@ func Compose(shared string, o MachineSettings) (string, error) {
 		own = o.Node.Advertise.Addr()
 	}
 	replaceStrings(top, func(text string) string { return strings.ReplaceAll(text, addressPlaceholder, formatURLHost(own)) })
-	if o.Socket != "" || o.Monitor != "" {
-		top = o.applyToChecks(top)
-	}
-	if len(o.Ports) > 0 {
-		top = top.withKey("ports", portsToList(o.Ports))
-	}
+	top = o.applyCheckAndPorts(top)
 	if o.Pair {
 		top = top.withKey("pair", true)
 	}
@@ -88,20 +84,46 @@ func formatAddrPort(at netip.AddrPort) string {
 	return at.String()
 }
 
-// applyToChecks writes the socket and the monitor of m into every haproxy check. If the configuration has no list of
-// checks, it adds a haproxy check.
-func (m MachineSettings) applyToChecks(top mapping) mapping {
-	i := top.findKey("checks")
-	if i < 0 || top[i].value == nil {
-		return top.withKey("checks", []any{mapping{{"haproxy", m.applyToHAProxyKeys(nil)}}})
+// FormatCheckAndPorts returns the haproxy check and the ports of m as YAML.
+func (m MachineSettings) FormatCheckAndPorts() string { return m.applyCheckAndPorts(nil).String() }
+
+func (m MachineSettings) applyCheckAndPorts(top mapping) mapping {
+	if m.Socket != "" || m.Monitor != "" {
+		top = m.applyToChecks(top)
 	}
-	checks, _ := top[i].value.([]any)
-	for k, item := range checks {
-		if check, ok := item.(mapping); ok && check.findKey("haproxy") >= 0 {
-			checks[k] = check.withKey("haproxy", m.applyToHAProxyKeys(check.findChild("haproxy")))
-		}
+	if len(m.Ports) > 0 {
+		top = top.withKey("ports", portsToList(m.Ports))
 	}
 	return top
+}
+
+// applyToChecks writes the socket and the monitor of m into every haproxy check. If the configuration has no such check, it
+// adds one beside the other checks.
+func (m MachineSettings) applyToChecks(top mapping) mapping {
+	var checks, names []any
+	if i := top.findKey("checks"); i >= 0 {
+		checks, _ = top[i].value.([]any)
+	}
+	hasHAProxy := false
+	for i, item := range checks {
+		check, _ := item.(mapping)
+		if name := check.findKey("name"); name >= 0 {
+			names = append(names, check[name].value)
+		}
+		if check.findKey("haproxy") >= 0 {
+			checks[i] = check.withKey("haproxy", m.applyToHAProxyKeys(check.findChild("haproxy")))
+			hasHAProxy = true
+		}
+	}
+	if hasHAProxy {
+		return top
+	}
+	added := mapping{{"haproxy", m.applyToHAProxyKeys(nil)}}
+	for name, n := "haproxy", 2; slices.Contains(names, any(name)); n++ { // A script may have the check's default name.
+		name = fmt.Sprintf("haproxy-%d", n)
+		added = added.withKey("name", name)
+	}
+	return top.withKey("checks", append(checks, added))
 }
 
 // applyToHAProxyKeys returns the keys of one haproxy check with the values that m sets.

@@ -160,8 +160,34 @@ func TestComposeChecks(t *testing.T) {
 			t.Errorf("%s: composed\n%s", checks, text)
 		}
 	}
-	if c, _ := compose(t, mustParse(t, minimal+"checks: [{tcp: {address: '127.0.0.1:80'}}]"), RoleBalancer, m); len(c.Checks) != 1 || c.Checks[0].TCP == nil {
-		t.Errorf("other checks became %+v", c.Checks)
+}
+
+// TestComposeAddsACheckOfHAProxy: the other checks stay as they are, and keep their names.
+func TestComposeAddsACheckOfHAProxy(t *testing.T) {
+	m := MachineSettings{Node: newNode, Socket: "/run/haproxy/buoy.sock", Monitor: "http://127.0.0.1:80/up", Ports: []uint16{80, 443}}
+	for checks, name := range map[string]string{
+		"[]":                                 "haproxy",
+		"[{tcp: {address: '127.0.0.1:80'}}]": "haproxy",
+		"[{name: haproxy, command: [/a], weight: -2}]":                       "haproxy-2",
+		"[{name: haproxy-2, command: [/a]}, {name: haproxy, command: [/b]}]": "haproxy-3",
+	} {
+		member := mustParse(t, minimal+"checks: "+checks)
+		c, text := compose(t, member, RoleBalancer, m)
+		if len(c.Checks) != len(member.Checks)+1 {
+			t.Fatalf("%s: composed\n%s", checks, text)
+		}
+		for i, check := range member.Checks {
+			if !reflect.DeepEqual(c.Checks[i], check) {
+				t.Errorf("%s: check %d has changed:\n%s", checks, i, text)
+			}
+		}
+		added := c.Checks[len(member.Checks)]
+		if added.Name != name || added.HAProxy.Socket != m.Socket || added.HAProxy.Monitor != m.Monitor || !slices.Equal(c.Ports, m.Ports) {
+			t.Errorf("%s: composed\n%s", checks, text)
+		}
+		if c, text := compose(t, member, RoleBalancer, MachineSettings{Node: newNode}); len(c.Checks) != len(member.Checks) {
+			t.Errorf("%s: without HAProxy, composed\n%s", checks, text)
+		}
 	}
 }
 

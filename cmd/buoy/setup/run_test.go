@@ -210,3 +210,16 @@ func TestUncheckedServerIsOnlyNoted(t *testing.T) {
 	f.succeeds(Options{Yes: true, IPs: shared}, "", note, "cluster web is formed")
 	f.succeeds(Options{}, "", note, "nothing is missing")
 }
+
+// TestJoinChecksHAProxyBesideAScript: a member that has come from keepalived may share only a script.
+func TestJoinChecksHAProxyBesideAScript(t *testing.T) {
+	f := newFakeMachine(t)
+	f.shared += "checks: [{name: haproxy, command: [/bin/true]}]\n"
+	f.startHAProxy(siteConfig)
+	code, _ := inviteTo(f)
+	f.succeeds(Options{}, code+"\ny\n", "lb1 is a voting member")
+	c, err := config.Load(f.path("buoy.yaml"))
+	if err != nil || len(c.Checks) != 2 || c.Checks[0].Command == nil || !usesHAProxy(c) || !slices.Equal(c.Ports, []uint16{f.port}) {
+		t.Errorf("%v\n%s", err, f.read("buoy.yaml"))
+	}
+}
