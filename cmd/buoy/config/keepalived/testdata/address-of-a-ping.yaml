@@ -16,6 +16,8 @@ provider:
   # instead of /bin/sh (address-of-a-ping.conf:13). TODO: the API token, in /etc/buoy/do-token
   digitalocean: {}
 
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
 # Not needed here: virtual_router_id (address-of-a-ping.conf:4)

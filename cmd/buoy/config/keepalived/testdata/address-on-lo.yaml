@@ -15,6 +15,8 @@ provider:
     claim: [/usr/bin/az, network, nic, ip-config, update, --resource-group, web, --nic-name, lb1, --name, vip, --public-ip-address, web]
     # TODO: holder: [/a/program, "{ip}"], so that buoy can verify the holder: /usr/share/doc/buoy/docs/command.md
 
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
 # Not needed here: virtual_router_id (address-on-lo.conf:4)

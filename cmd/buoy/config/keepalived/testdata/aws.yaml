@@ -19,6 +19,8 @@ provider:
   # instead of /usr/bin/aws (aws.conf:13). TODO: give the instance a role; sudo buoy doctor prints its policy
   aws: {}
 
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
 # notify_master_rx_lower_pri (aws.conf:14) has no counterpart: buoy itself takes the address back

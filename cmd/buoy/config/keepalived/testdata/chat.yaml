@@ -15,6 +15,8 @@ provider:
   layer2: {interface: eth1}
   # TODO: /etc/keepalived/chat.sh (chat.conf:13): does it move the address? Then the provider has to run it: /usr/share/doc/buoy/docs/command.md
 
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
 # programs run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md

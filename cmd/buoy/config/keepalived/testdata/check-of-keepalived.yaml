@@ -15,6 +15,8 @@ provider:
   layer2: {interface: eth0}
 
 # alive (check-of-keepalived.conf:2) is left out: it looks for keepalived, which buoy replaces
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
 # Not needed here: virtual_router_id (check-of-keepalived.conf:7)

@@ -15,6 +15,8 @@ provider:
   # needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md
   layer2: {interface: eth0}
 
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
 # static_routes (lvs.conf:7) has no counterpart: it belongs to the system's network configuration

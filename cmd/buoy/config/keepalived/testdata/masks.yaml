@@ -14,6 +14,8 @@ provider:
   # needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md
   layer2: {interface: eth1}
 
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
 # Not needed here: virtual_router_id (masks.conf:4)

@@ -18,6 +18,8 @@ provider:
     claim: [/usr/bin/openstack, server, add, floating, ip, lb1, "{ip}"]
     # TODO: holder: [/a/program, "{ip}"], so that buoy can verify the holder: /usr/share/doc/buoy/docs/command.md
 
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
 # notify_master_rx_lower_pri (other-cloud.conf:14) has no counterpart: buoy itself takes the address back

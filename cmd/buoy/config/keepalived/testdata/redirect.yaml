@@ -14,6 +14,8 @@ provider:
   # needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md
   layer2: {interface: eth0}
 
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks:
   - name: web
     command: [/usr/bin/curl, -sf, "http://127.0.0.1/"] # runs as the daemon's user (redirect.conf:2)

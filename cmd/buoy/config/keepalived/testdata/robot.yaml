@@ -16,6 +16,8 @@ provider:
     claim: [/usr/bin/curl, -sf, -K, /etc/keepalived/login, "https://robot-ws.your-server.de/failover/{ip}", -d, active_server_ip=198.51.100.9]
     # TODO: holder: [/a/program, "{ip}"], so that buoy can verify the holder: /usr/share/doc/buoy/docs/command.md
 
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
 # Not needed here: virtual_router_id (robot.conf:4)

@@ -16,6 +16,8 @@ provider:
   # instead of /usr/local/bin/assign-ip (notify-twice.conf:10). TODO: the API token, in /etc/buoy/do-token
   digitalocean: {}
 
+# If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
+# /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
 
 # programs run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md
