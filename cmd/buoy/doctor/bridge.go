@@ -26,7 +26,7 @@ func (d *doctor) examineBridge(ctx context.Context) []Finding {
 	enabled, runs := d.detectBridge()
 	err := bridge.Check(d.Config)
 	if err == nil && !d.checksHAProxy() {
-		err = errors.New("this node checks a load balancer other than HAProxy")
+		err = errors.New("this node has no haproxy check")
 	}
 	switch {
 	case err != nil && (enabled || runs):

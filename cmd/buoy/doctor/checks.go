@@ -108,7 +108,7 @@ func (d *doctor) explainHAProxyFailure(c config.Check, r healthcheck.Result) Fin
 	}
 	switch r.Cause {
 	case fsm.CauseGone, fsm.CauseSocket:
-		haproxy, err := haproxycfg.Find()
+		haproxy, err := d.findHAProxy()
 		if err == nil && !haproxy.Several {
 			if found, remedy := explainUndefinedSocket(c.HAProxy.Socket, haproxy.Path, haproxy.Sockets()); found != "" {
 				f.Found, f.Brief, f.Details = found, "", ""

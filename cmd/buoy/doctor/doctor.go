@@ -16,6 +16,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/api"
@@ -141,6 +142,8 @@ type doctor struct {
 	Node
 	root string // the directory that contains /proc and /etc; "" except in tests
 
+	// findHAProxy is haproxycfg.Find, except in tests.
+	findHAProxy func() (*haproxycfg.Running, error)
 	// status fetches the status from this node's daemon.
 	status func() (view.Status, error)
 	// provider returns the configured provider, or nil on a witness. The doctor only reads through it.
@@ -161,6 +164,7 @@ func newDoctor(n Node) *doctor {
 	// The shared calls do not use the context of their first caller, because the other callers need the result even if the
 	// first is cancelled. Each call has its own timeout.
 	ctx := context.Background()
+	d.findHAProxy = sync.OnceValues(haproxycfg.Find)
 	d.status = sync.OnceValues(func() (view.Status, error) { return api.NewLocal(cfg.Socket).Status(ctx) })
 	d.provider = sync.OnceValues(func() (assigner.Provider, error) { return wiring.Provider(cfg, n.Version, hclog.NewNullLogger()) })
 	d.apiURL = sync.OnceValues(func() (string, error) {
@@ -197,6 +201,7 @@ func (d *doctor) listExaminations() []examination {
 		{apiCheck, d.examineAPIRoute},
 		{"clock", d.examineClock},
 		{"checks", func(context.Context) []Finding { return d.examineHealthChecks() }},
+		{"checks", d.examineUncheckedHAProxy},
 		{"haproxy.cfg", d.examineHAProxyConfig},
 		{"arrival", d.examineListeners},
 		{"outside", d.examineOutside},

@@ -169,7 +169,7 @@ func (d *doctor) passesAnyCheck() bool {
 	return slices.ContainsFunc(d.healthResults().found, func(f Finding) bool { return f.State == OK })
 }
 
-// checksHAProxy reports whether the load balancer on this machine is HAProxy.
+// checksHAProxy reports whether the configuration has a haproxy check.
 func (d *doctor) checksHAProxy() bool {
 	return slices.ContainsFunc(d.Config.Checks, func(c config.Check) bool { return c.HAProxy != nil })
 }

@@ -236,5 +236,5 @@ func filterPrivateAddrs(own []netip.Prefix, moving []netip.Addr) []string {
 // packets for the floating IPs arrive.
 func (s *Setup) newHAProxyHost(m *machineFacts, localAddrs []netip.Addr) haproxycfg.Host {
 	ports := cmp.Or(m.config, &config.Config{}).Ports
-	return haproxycfg.Host{Private: m.private, LocalAddrs: localAddrs, Ports: ports, CanOpenSocket: s.Machine.canDaemonOpen, SocketDir: findSocketDir()}
+	return haproxycfg.Host{Private: m.private, LocalAddrs: localAddrs, Ports: ports, CanOpenSocket: s.Machine.canDaemonOpen, SocketDir: haproxycfg.FindSocketDir()}
 }

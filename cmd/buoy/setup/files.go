@@ -32,12 +32,3 @@ func fileExists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }
-
-// findSocketDir returns the folder for HAProxy's sockets: packages for RHEL create no /run/haproxy.
-func findSocketDir() string {
-	const dir = "/run/haproxy"
-	if info, err := os.Stat(dir); err == nil && info.IsDir() {
-		return dir
-	}
-	return "/var/lib/haproxy"
-}

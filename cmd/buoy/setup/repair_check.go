@@ -79,7 +79,7 @@ func (s *Setup) offerPortList(ctx context.Context, m *machineFacts) error {
 // plan for that file has to know.
 func (s *Setup) rereadHAProxy(ctx context.Context, m *machineFacts) (host haproxycfg.Host, err error) {
 	if !usesHAProxy(m.config) {
-		return host, errors.New("this node checks another load balancer than HAProxy")
+		return host, errors.New("this node has no haproxy check")
 	}
 	m.haproxy, err = s.Machine.findHAProxy()
 	if err != nil {

@@ -1,0 +1,74 @@
+package doctor
+
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/test/testutil"
+)
+
+// besideHAProxy examines a member without checks, on whose machine HAProxy has a frontend with these lines.
+func besideHAProxy(t *testing.T, frontend ...string) *doctor {
+	t.Helper()
+	d, _ := bridgeDoctor(t, elsewhere)
+	d.Config.Checks = nil
+	d.Config.Node.Advertise = netip.MustParseAddrPort("127.0.0.1:7400")
+	pid, _ := startHAProxy(t, frontend...)
+	d.findHAProxy = func() (*haproxycfg.Running, error) { return haproxycfg.FindByPID(pid) }
+	return d
+}
+
+func TestNoteOnUncheckedHAProxyHasAWorkingCheck(t *testing.T) {
+	port := testutil.FreePort(t).Port()
+	d := besideHAProxy(t, fmt.Sprintf("bind :%d", port), "http-request return status 200")
+	found := d.examineUncheckedHAProxy(t.Context())
+	if len(found) != 1 || found[0].State != Skipped || found[0].Repair != "" {
+		t.Fatalf("want one note, got %+v", found)
+	}
+	lines := strings.Join(regexp.MustCompile(`(?m)^  .*\n?`).FindAllString(found[0].Found, -1), "")
+	c, err := config.Parse("buoy.yaml", []byte("  cluster: web\n  node: {id: lb1, listen: 10.0.0.2}\n  floating_ips: [203.0.113.10]\n  provider: {hetzner: }\n"+lines))
+	if err != nil || !slices.Equal(c.Ports, []uint16{port}) {
+		t.Fatalf("%v: %s", err, found[0].Found)
+	}
+	d.Config.Checks = c.Checks
+	if _, r := d.runCheck(t.Context(), c.Checks[0]); r.Process == 0 {
+		t.Errorf("the check does not find HAProxy: %+v", r)
+	}
+	if found := d.examineUncheckedHAProxy(t.Context()); found != nil {
+		t.Errorf("with the check: %+v", found)
+	}
+}
+
+func TestNoteOnUncheckedHAProxyHasTheMissingBindLine(t *testing.T) {
+	port := testutil.FreePort(t).Port()
+	d := besideHAProxy(t, fmt.Sprintf("bind %s:%d", elsewhere, port), "http-request return status 200")
+	d.Config.FloatingIPs = []netip.Addr{netip.MustParseAddr(elsewhere)}
+	if found := d.examineUncheckedHAProxy(t.Context()); len(found) != 1 || !strings.Contains(found[0].Found, fmt.Sprintf("bind 127.0.0.1:%d", port)) {
+		t.Errorf("%+v", found)
+	}
+}
+
+func TestNoteOnUncheckedHAProxyElsewhere(t *testing.T) {
+	d := besideHAProxy(t, fmt.Sprintf("bind :%d", testutil.FreePort(t).Port()), "stats enable")
+	if found := d.examineUncheckedHAProxy(t.Context()); found != nil {
+		t.Errorf("HAProxy serves no clients: %+v", found)
+	}
+	d.findHAProxy = func() (*haproxycfg.Running, error) { return nil, haproxycfg.ErrNone }
+	if found := d.examineUncheckedHAProxy(t.Context()); found != nil {
+		t.Errorf("no HAProxy runs: %+v", found)
+	}
+	d.findHAProxy = func() (*haproxycfg.Running, error) { return nil, haproxycfg.ErrContainer }
+	if found := d.examineUncheckedHAProxy(t.Context()); len(found) != 1 || found[0].State != Skipped || strings.Contains(found[0].Found, "socket:") {
+		t.Errorf("want a note that guesses no socket in a container: %+v", found)
+	}
+	d.Config.Node.Role = config.RoleWitness
+	if found := d.examineUncheckedHAProxy(t.Context()); found != nil {
+		t.Errorf("on a witness: %+v", found)
+	}
+}
