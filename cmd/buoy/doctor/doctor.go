@@ -16,10 +16,10 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
-	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/api"
+	"github.com/buoy-lb/buoy/internal/proc"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/textfile"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -142,8 +142,8 @@ type doctor struct {
 	Node
 	root string // the directory that contains /proc and /etc; "" except in tests
 
-	// findHAProxy is haproxycfg.Find, except in tests.
-	findHAProxy func() (*haproxycfg.Running, error)
+	// processes returns the processes of this machine.
+	processes func() []proc.Process
 	// status fetches the status from this node's daemon.
 	status func() (view.Status, error)
 	// provider returns the configured provider, or nil on a witness. The doctor only reads through it.
@@ -164,7 +164,7 @@ func newDoctor(n Node) *doctor {
 	// The shared calls do not use the context of their first caller, because the other callers need the result even if the
 	// first is cancelled. Each call has its own timeout.
 	ctx := context.Background()
-	d.findHAProxy = sync.OnceValues(haproxycfg.Find)
+	d.processes = sync.OnceValue(proc.All)
 	d.status = sync.OnceValues(func() (view.Status, error) { return api.NewLocal(cfg.Socket).Status(ctx) })
 	d.provider = sync.OnceValues(func() (assigner.Provider, error) { return wiring.Provider(cfg, n.Version, hclog.NewNullLogger()) })
 	d.apiURL = sync.OnceValues(func() (string, error) {

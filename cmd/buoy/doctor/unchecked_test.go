@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/internal/proc"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -20,7 +22,7 @@ func besideHAProxy(t *testing.T, frontend ...string) *doctor {
 	d.Config.Checks = nil
 	d.Config.Node.Advertise = netip.MustParseAddrPort("127.0.0.1:7400")
 	pid, _ := startHAProxy(t, frontend...)
-	d.findHAProxy = func() (*haproxycfg.Running, error) { return haproxycfg.FindByPID(pid) }
+	d.processes = func() []proc.Process { return []proc.Process{proc.Of(os.Getpid()), proc.Of(pid)} }
 	return d
 }
 
@@ -54,21 +56,24 @@ func TestNoteOnUncheckedHAProxyHasTheMissingBindLine(t *testing.T) {
 	}
 }
 
-func TestNoteOnUncheckedHAProxyElsewhere(t *testing.T) {
-	d := besideHAProxy(t, fmt.Sprintf("bind :%d", testutil.FreePort(t).Port()), "stats enable")
-	if found := d.examineUncheckedHAProxy(t.Context()); found != nil {
-		t.Errorf("HAProxy serves no clients: %+v", found)
+func TestNoteOnUncheckedHAProxyGuessesNothingWithoutItsFile(t *testing.T) {
+	d := besideHAProxy(t, fmt.Sprintf("bind :%d", testutil.FreePort(t).Port()), "http-request return status 200")
+	haproxy, err := haproxycfg.FindByPID(d.processes()[1].ID())
+	if err != nil || os.Remove(haproxy.Path) != nil {
+		t.Fatal("cannot remove haproxy.cfg", err)
 	}
-	d.findHAProxy = func() (*haproxycfg.Running, error) { return nil, haproxycfg.ErrNone }
-	if found := d.examineUncheckedHAProxy(t.Context()); found != nil {
-		t.Errorf("no HAProxy runs: %+v", found)
-	}
-	d.findHAProxy = func() (*haproxycfg.Running, error) { return nil, haproxycfg.ErrContainer }
 	if found := d.examineUncheckedHAProxy(t.Context()); len(found) != 1 || found[0].State != Skipped || strings.Contains(found[0].Found, "socket:") {
-		t.Errorf("want a note that guesses no socket in a container: %+v", found)
+		t.Errorf("%+v", found)
 	}
 	d.Config.Node.Role = config.RoleWitness
 	if found := d.examineUncheckedHAProxy(t.Context()); found != nil {
 		t.Errorf("on a witness: %+v", found)
+	}
+}
+
+func TestNoNoteOnAHAProxyWithoutClients(t *testing.T) {
+	d := besideHAProxy(t, fmt.Sprintf("bind :%d", testutil.FreePort(t).Port()), "stats enable")
+	if found := d.examineUncheckedHAProxy(t.Context()); found != nil {
+		t.Errorf("%+v", found)
 	}
 }
