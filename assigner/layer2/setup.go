@@ -34,7 +34,8 @@ func checkCapabilities() error {
 	if len(missing) > 0 {
 		names := strings.Join(missing, " and ")
 		return &SetupError{fmt.Errorf("this process lacks %s: under systemd, AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW "+
-			"and the same CapabilityBoundingSet= (/usr/share/doc/buoy/examples/buoy.service.d/layer2.conf)", names)}
+			"and the same CapabilityBoundingSet= (/usr/share/doc/buoy/examples/buoy.service.d/layer2.conf); "+
+			"in a container, add both and run as root (/usr/share/doc/buoy/docs/containers.md)", names)}
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ const checkTimeout = 3 * time.Second
 // checkResults is what one run of all configured checks has shown.
 type checkResults struct {
 	found     []Finding
-	process   int    // the process ID of the HAProxy that the checks query; 0 if it is not known
+	process   int    // the process ID of the HAProxy that the checks query, perhaps in its own container; 0 if it does not answer
 	cause     string // why a check of HAProxy does not pass; "" if all pass
 	failsHard bool   // the cause makes this node ineligible
 }
@@ -85,6 +85,9 @@ func (d *doctor) runCheck(ctx context.Context, c config.Check) (Finding, healthc
 		defer closer.Close()
 	}
 	r := checker.Check(ctx)
+	if c.HAProxy != nil && r.Process == 0 { // A HAProxy in another container answers, although its process cannot be seen.
+		r.Process, _ = healthcheck.QueryPID(ctx, c.HAProxy.Socket)
+	}
 	switch passes := r.State == healthcheck.Healthy; {
 	case passes != c.Reverse:
 		return newOK(name, "%s", r.Output), r
@@ -108,7 +111,7 @@ func (d *doctor) explainHAProxyFailure(c config.Check, r healthcheck.Result) Fin
 	}
 	switch r.Cause {
 	case fsm.CauseGone, fsm.CauseSocket:
-		haproxy, err := d.findHAProxy()
+		haproxy, err := haproxycfg.Find()
 		if err == nil && !haproxy.Several {
 			if found, remedy := explainUndefinedSocket(c.HAProxy.Socket, haproxy.Path, haproxy.Sockets()); found != "" {
 				f.Found, f.Brief, f.Details = found, "", ""

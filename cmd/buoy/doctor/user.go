@@ -55,7 +55,7 @@ func findDaemonUser(configPath, dataDir string) (*user.User, error) {
 		}
 	}
 	u, err := user.LookupId(id)
-	if isError[user.UnknownUserIdError](err) { // In a container, the ID often has no name.
+	if isError[user.UnknownUserIdError](err) || errors.Is(err, os.ErrNotExist) { // An image may lack the ID, or all of /etc/passwd.
 		return &user.User{Uid: id, Gid: id, Username: "#" + id}, nil
 	}
 	return u, err
@@ -73,6 +73,9 @@ func Credential(name string) (*syscall.Credential, error) {
 // lookupCredential returns the numeric IDs of u and of its groups.
 func lookupCredential(u *user.User) (*syscall.Credential, error) {
 	ids, err := u.GroupIds()
+	if errors.Is(err, os.ErrNotExist) { // An image may lack /etc/group.
+		err = nil
+	}
 	var numbers []uint32
 	for _, text := range append([]string{u.Uid, u.Gid}, ids...) {
 		n, parseErr := strconv.ParseUint(text, 10, 32)

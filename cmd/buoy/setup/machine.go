@@ -72,14 +72,15 @@ func ThisMachine() Machine {
 }
 
 func findDaemonUID(printOnly bool) (uid int, err error) {
+	if _, err := os.Stat("/run/systemd/system"); err != nil {
+		return 0, remedy.Add(errors.New("systemd does not run here, as in a container"),
+			"write the files by hand: /usr/share/doc/buoy/docs/by-hand.md, or containers.md beside it")
+	}
 	if os.Geteuid() != 0 && printOnly {
 		return 0, errors.New(`only root can read how HAProxy runs: run "sudo buoy setup --print"`)
 	}
 	if os.Geteuid() != 0 {
 		return 0, errors.New(`setup changes the system: run "sudo buoy setup"`)
-	}
-	if _, err := os.Stat("/run/systemd/system"); err != nil {
-		return 0, remedy.Add(errors.New("systemd does not run here, as in a container"), "write the files by hand: /usr/share/doc/buoy/docs/by-hand.md")
 	}
 	owner, err := doctor.Credential(daemonUser)
 	if _, unknown := errors.AsType[user.UnknownUserError](err); unknown {
