@@ -108,3 +108,19 @@ func TestOneVisitorOnlyWarns(t *testing.T) {
 		}
 	}
 }
+
+// TestNoBaselineWithoutHTTP: a database would get the connections with which buoy looks for HTTP at a port.
+func TestNoBaselineWithoutHTTP(t *testing.T) {
+	h := newFakeHAProxy("db", "web")
+	h.backend("db").mode = "tcp"
+	for range 30 {
+		h.tcpClients++
+		h.run(1, "db")
+	}
+	if h.history.WantsRequests(false, h.now) {
+		t.Error("the balancer asks itself, although its clients use only a backend in TCP mode")
+	}
+	if h.run(10, "web"); !h.history.WantsRequests(false, h.now) {
+		t.Error("the balancer takes no baseline once HTTP is served too")
+	}
+}
