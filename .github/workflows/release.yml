@@ -1,6 +1,6 @@
 # For a tag such as v0.1.0: runs the gate, `make check-release` and govulncheck, builds the packages, and attaches them and their
-# checksums to the tag's release. It builds with the newest patch release of the Go in go.mod's toolchain line, which may have
-# security fixes.
+# checksums to the tag's release. Then it publishes the image in the repository's container registry. It builds with the newest
+# patch release of the Go in go.mod's toolchain line, which may have security fixes.
 name: release
 
 on:
@@ -22,7 +22,7 @@ jobs:
       fail-fast: false
       matrix:
         # All parts but aws, which needs micromamba. vulncheck runs below, with the Go that builds the packages.
-        part: [docker, race, sim, apidiff, reproducible, fuzz, systemd, migration, recipes, histories, lab, outside, mutants]
+        part: [docker, race, sim, apidiff, reproducible, fuzz, systemd, migration, recipes, containers, histories, lab, outside, mutants]
     steps:
       - uses: actions/checkout@v6
         with:
@@ -47,6 +47,7 @@ jobs:
     timeout-minutes: 30
     permissions:
       contents: write # to create the release
+      packages: write # to publish the image
     steps:
       - uses: actions/checkout@v6
         with:
@@ -76,3 +77,18 @@ jobs:
           fi
           gh release create "$TAG" dist/* --verify-tag --prerelease="$prerelease" \
             --notes "CHANGELOG.md says what has changed. To check the files: sha256sum --check --ignore-missing SHA256SUMS"
+      - name: Publish the image
+        env:
+          TOKEN: ${{ github.token }}
+          TAG: ${{ github.ref_name }}
+        run: |
+          name=ghcr.io/${GITHUB_REPOSITORY,,}
+          tags=(--tag "$name:${TAG#v}")
+          if [[ $TAG != *-* ]]; then
+            tags+=(--tag "$name:latest")
+          fi
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          # Docker's default builder may be unable to store an image for several platforms.
+          docker buildx create --name release --driver docker-container
+          packaging/image dist --builder release --platform linux/amd64,linux/arm64 --push "${tags[@]}" \
+            --build-arg "SOURCE=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
