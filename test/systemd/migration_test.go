@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/assigner/dotest"
 )
 
 // keepalivedConf is lb1's. Its VRRP and its check are those of DigitalOcean's tutorial; Debian 12's
@@ -40,6 +42,12 @@ vrrp_instance VI_1 {
 }
 `
 
+// checkScript is a check in a file of its own, as in kubeadm's guide.
+const (
+	checkScriptPath = "/etc/keepalived/check.sh"
+	checkScript     = "#!/bin/bash\nexec 3<>/dev/tcp/127.0.0.1/80\n"
+)
+
 // assignIP asks once and looks at nothing, as such programs do.
 const assignIP = `#!/bin/bash
 body='{"type":"assign","droplet_id":'$2'}'
@@ -49,9 +57,10 @@ printf 'POST /v2/floating_ips/%s/actions HTTP/1.1\r\nHost: api\r\nAuthorization:
 cat <&3
 `
 
-// TestMigration types what docs/from-keepalived.md has you type, on machines that keepalived looks
-// after, takes the way back, and goes on. A client must not notice.
-func TestMigration(t *testing.T) {
+// prepareMigration boots two balancers that keepalived looks after, and a third machine without HAProxy. conf is the
+// keepalived.conf of lb1, which has the address.
+func prepareMigration(t *testing.T, conf string) (*guide, *dotest.Server) {
+	t.Helper()
 	root := os.Getenv("BUOY_MIGRATION") // where to boot from
 	if root == "" {
 		t.Skip("run it with: make migration")
@@ -69,21 +78,36 @@ func TestMigration(t *testing.T) {
 		m.awaitBoot()
 		m.hasPackage()
 		m.findsAPI(certificate)
+		m.writeFile(checkScriptPath, checkScript)
+		m.run("chmod 755 " + checkScriptPath)
 	}
 	lb3.run("apt purge --yes haproxy") // it only votes
-	lb1.elects(keepalivedConf)
+	lb1.elects(conf)
 	awaitCloudHolder(t, cloud, 1)
 	lb2.elects(strings.NewReplacer("MASTER", "BACKUP", "200", "100", "ip 10.114.0.2", "ip 10.114.0.3",
-		"        10.114.0.3", "        10.114.0.2", "101", "102").Replace(keepalivedConf))
-	c := startPollingClient(t, toDroplet(cloud))
+		"        10.114.0.3", "        10.114.0.2", "101", "102").Replace(conf))
+	return g, cloud
+}
 
+// setUp follows the first step of the guide, and waits until buoy watches the address.
+func (g *guide) setUp() {
+	g.t.Helper()
 	answers := []answer{apiToken, answerYes}
 	g.walk("1. ", func(m *machine, script string) {
 		shown := m.runInTerminal(script, answers...)
 		answers = []answer{{question: codeQuestion, text: codePattern.FindString(shown), secret: true}, answerYes}
 	})
-	lb3.awaitOutput("all are members", "buoy status", "survives 1 failure")
-	lb3.awaitOutput("buoy looks on", "buoy status", "-> lb1 (instance 101), paused, verified")
+	g.machines[2].awaitOutput("all are members", "buoy status", "survives 1 failure")
+	g.machines[2].awaitOutput("buoy looks on", "buoy status", "-> lb1 (instance 101), paused, verified")
+}
+
+// TestMigration types what docs/from-keepalived.md has you type, on machines that keepalived looks
+// after, takes the way back, and goes on. A client must not notice.
+func TestMigration(t *testing.T) {
+	g, cloud := prepareMigration(t, keepalivedConf)
+	lb1, lb2 := g.machines[0], g.machines[1]
+	c := startPollingClient(t, toDroplet(cloud))
+	g.setUp()
 	g.walk("2. ", (*machine).runs)
 	lb1.awaitOutput("buoy has taken over", "buoy status", "-> lb1 (instance 101), claimed")
 
