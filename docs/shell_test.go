@@ -15,6 +15,7 @@ var typists = map[string]string{
 	"benchmarks.md: make bench":            "test/lab/buoy-lab/main_test.go",
 	"command.md: #!/bin/sh":                "assigner/command/keepalived_test.go",
 	"command.md: buoy assign 203.0.113.10": "cmd/buoy/testdata/full/assign.txtar",
+	"containers.md: ":                      "test/systemd/containers_test.go",
 	"day-two.md: ":                         "test/systemd/day_two_test.go",
 	"from-keepalived.md: # on lb":          "test/systemd/migration_test.go",
 	"https.md: s":                          "test/systemd/letsencrypt_test.go",

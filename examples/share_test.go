@@ -23,6 +23,7 @@ func TestEveryConfigurationCanBeShared(t *testing.T) {
 			t.Errorf("%s: %v", path, got.Warnings)
 		}
 		got.Warnings, got.Source, got.Priority = member.Warnings, member.Source, member.Priority
+		got.Peers, got.BootstrapExpect = member.Peers, member.BootstrapExpect // A new machine joins with its code.
 		if command := member.Provider.Command; command != nil {
 			command.Instance = member.Node.ID // The instance names one machine, so a new machine gets the default.
 		}

@@ -1,0 +1,16 @@
+# buoy's container sees this folder as /etc/buoy. The files `secret` and `do-token` belong here too.
+cluster: web
+timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
+node:
+  id: lb1                     # CHANGE: the name of this machine
+  listen: 10.114.0.2          # CHANGE: its private address
+bootstrap_expect: 3
+peers: [10.114.0.2, 10.114.0.3, 10.114.0.4]  # CHANGE: the private addresses of all three
+floating_ips: [203.0.113.10]  # CHANGE: your floating IP
+provider:
+  digitalocean: {}            # CHANGE: your cloud, or layer2: {interface: eth1}
+checks:
+  - haproxy:
+      socket: /run/haproxy/admin.sock
+      monitor: http://127.0.0.1:80/buoy-health
+ports: [80]
