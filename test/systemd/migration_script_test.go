@@ -64,7 +64,6 @@ func (m *machine) followNoteOnUncheckedHAProxy() {
 	m.writeFile(path, unchecked)
 	m.run("buoy reload")
 	m.awaitStatus("no finding", hasNoFinding)
-	m.awaitContentDoctor()
 	m.runs("buoy doctor && buoy setup --yes")
 	if now := m.run("cat " + path); now != unchecked {
 		m.t.Errorf("setup has changed buoy.yaml to\n%s", now)
@@ -77,7 +76,9 @@ func (m *machine) followNoteOnUncheckedHAProxy() {
 		m.t.Fatalf("doctor has no note for\n%s", unchecked)
 	}
 	_, lines, _ := strings.Cut(strings.ReplaceAll(found[i].Found, "\n  ", "\n"), "\nchecks:\n")
-	withoutPorts := regexp.MustCompile(`(?m)^ports:.*\n`).ReplaceAllString(unchecked, "")
-	m.writeFile(path, withoutPorts+lines+"\n") // The checks are the last key of that file.
-	m.runs("cat " + path + "; buoy reload")
+	check, ports, _ := strings.Cut(lines, "ports:")
+	merged := regexp.MustCompile(`(?m)^ports:.*`).ReplaceAllString(unchecked, "ports:"+ports)
+	m.writeFile(path, strings.Replace(merged, "checks:\n", "checks:\n"+check, 1))
+	m.runs("cat " + path + "; buoy reload; systemctl restart buoy-bridge")
+	m.awaitContentDoctor()
 }

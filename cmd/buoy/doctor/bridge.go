@@ -26,7 +26,8 @@ func (d *doctor) examineBridge(ctx context.Context) []Finding {
 	enabled, runs := d.detectBridge()
 	err := bridge.Check(d.Config)
 	if err == nil && !d.checksHAProxy() {
-		err = errors.New("this node has no haproxy check")
+		err = remedy.Add(errors.New("this node has no haproxy check"),
+			`add one, and run "sudo systemctl restart buoy-bridge"; with another load balancer: "sudo systemctl disable --now buoy-bridge"`)
 	}
 	switch {
 	case err != nil && (enabled || runs):

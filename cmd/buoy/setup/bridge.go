@@ -27,7 +27,7 @@ func (s *Setup) Bridge(ctx context.Context) error {
 		return fmt.Errorf("this machine cannot run the bridge: %w", err)
 	}
 	if !usesHAProxy(m.config) {
-		return errors.New("the bridge needs HAProxy, but this node checks another load balancer")
+		return errors.New("the bridge needs HAProxy, but this node has no haproxy check")
 	}
 	s.printUnappliedFlags(ctx, m, actionStay)
 	s.printUnusedNoToken(m)
