@@ -68,7 +68,7 @@ jobs:
           TAG: ${{ github.ref_name }}
         run: |
           if gh release view "$TAG" >/dev/null 2>&1; then
-            gh release upload "$TAG" dist/*
+            gh release upload "$TAG" dist/* --clobber
             exit
           fi
           prerelease=false
