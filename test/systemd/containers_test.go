@@ -13,6 +13,12 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
+const (
+	cloudLatency = 3 * time.Second
+	// longestGap is how long buoy itself may leave clients without an answer. It is far more than that takes, even on a busy host.
+	longestGap = 3 * time.Second
+)
+
 // containersPage holds the text and the blocks of docs/containers.md.
 type containersPage struct {
 	text string
@@ -47,7 +53,7 @@ type containerScene struct {
 
 func TestContainersOnDigitalOcean(t *testing.T) {
 	s := newDockerScene(t)
-	s.bootOnDigitalOcean(3 * time.Second)
+	s.bootOnDigitalOcean(cloudLatency)
 	(&containerScene{scene: s}).followPage()
 }
 
@@ -69,7 +75,7 @@ func (s *containerScene) followPage() {
 		holder.typeInProject(s.quote("docker compose kill -s USR2 haproxy"))
 		holder.awaitOutput("the old worker has ended", "pgrep --exact haproxy | grep -qx "+strings.TrimSpace(before)+" || echo ended", "ended")
 	})
-	s.wantMoves("buoy is restarted", 1, func(holder *machine) { holder.typeInProject(s.quote("docker compose restart") + " buoy") })
+	s.wantMoves("buoy is restarted", 1, func(holder *machine) { holder.typeInProject("docker compose restart buoy") })
 	s.wantMoves("the image is replaced", 1, s.upgrade)
 	s.killHAProxy()
 	s.wantMoves("Docker is stopped", 1, func(holder *machine) {
@@ -79,6 +85,7 @@ func (s *containerScene) followPage() {
 	})
 	s.replaceStandby()
 	s.examine()
+	s.recoverHolder()
 }
 
 // install follows the first section of the page, until the cluster has formed.
@@ -139,7 +146,7 @@ func (s *containerScene) upgrade(holder *machine) {
 	}
 }
 
-// killHAProxy is the only step in which requests may fail.
+// killHAProxy is the only step in which requests may fail in a cloud.
 func (s *containerScene) killHAProxy() {
 	s.t.Helper()
 	holder, client := s.awaitRest(), startPollingClient(s.t, s.deliver)
@@ -151,12 +158,12 @@ func (s *containerScene) killHAProxy() {
 	client.end()
 	client.done.Wait()
 	s.t.Logf("HAProxy is killed: %d moves, no answer for %v", client.moves, client.gap)
-	if client.moves != 1 {
-		s.t.Errorf("the address has moved %d times", client.moves)
+	if client.moves != 1 || client.gap > cloudLatency+longestGap {
+		s.t.Errorf("the address has moved %d times, and clients have waited for %v", client.moves, client.gap)
 	}
 }
 
-// replaceStandby destroys the volume of a standby other than lb1, through which the page joins.
+// replaceStandby replaces a standby other than lb1, through which the page joins. The machine keeps only its images and /opt/buoy.
 func (s *containerScene) replaceStandby() {
 	s.t.Helper()
 	s.wantMoves("a member is replaced", 0, func(holder *machine) {
@@ -166,6 +173,20 @@ func (s *containerScene) replaceStandby() {
 		}
 		m.typeInProject(s.quote("docker compose down --volumes") + "\n" + s.quote("docker compose up -d") + "\n" + s.page.rejoin)
 	})
+}
+
+// recoverHolder kills both standbys, and makes the holder the only member.
+func (s *containerScene) recoverHolder() {
+	s.t.Helper()
+	holder := s.awaitRest()
+	for _, m := range s.machines {
+		if m != holder {
+			m.typeInProject("docker compose kill")
+		}
+	}
+	holder.typeInProject("docker compose stop buoy\n" + s.quote("docker compose run --rm buoy recover") + "\ndocker compose start buoy")
+	holder.awaitOutput("it leads alone", "buoy status", "voters  1 of 1 up")
+	s.awaitServedBy(holder.name)
 }
 
 // wantMoves calls do with the holder, and fails the test unless the address moves so often. In a cloud, no request may fail.
@@ -181,8 +202,8 @@ func (s *containerScene) wantMoves(what string, want int, do func(holder *machin
 		client.stop()
 	}
 	s.t.Logf("%s: %d moves, no answer for %v", what, client.moves, client.gap)
-	if client.moves != want {
-		s.t.Errorf("%s: the address has moved %d times, want %d", what, client.moves, want)
+	if client.moves != want || client.gap > longestGap {
+		s.t.Errorf("%s: want %d moves, and a short gap at most", what, want)
 	}
 }
 
