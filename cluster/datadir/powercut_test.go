@@ -4,6 +4,7 @@ package datadir
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -18,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/proc"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -109,7 +111,7 @@ func (w *writer) cut(t *testing.T) (acked string, err error) {
 	t.Helper()
 	<-time.After(rand.N(40 * time.Millisecond))
 	w.signal(t, syscall.SIGSTOP)
-	testutil.Eventually(t, "the writer to stop", w.stopped)
+	testutil.Eventually(t, "the writer to stop", w.checkStopped)
 	acked = w.acked()
 	var disk []byte
 	testutil.Eventually(t, "the disk to be at rest", func() bool {
@@ -138,16 +140,18 @@ func (w *writer) signal(t *testing.T, s os.Signal) {
 	}
 }
 
-// stopped reports whether all threads have stopped. A thread that waits for the disk stops later.
-func (w *writer) stopped() bool {
-	stats, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", w.cmd.Process.Pid))
-	for _, path := range stats {
-		stat, _ := os.ReadFile(path)
-		if _, state, _ := strings.Cut(string(stat), ") "); !strings.HasPrefix(state, "T") {
-			return false
+// checkStopped returns an error unless all threads have stopped. A thread that waits for the disk stops later.
+func (w *writer) checkStopped(context.Context) error {
+	threads := proc.Of(w.cmd.Process.Pid).Threads()
+	for _, thread := range threads {
+		if state := thread.Status("State"); !strings.HasPrefix(state, "T") {
+			return fmt.Errorf("thread %d has the state %q, in %s", thread.ID(), state, thread.Read("stack"))
 		}
 	}
-	return len(stats) > 0
+	if len(threads) == 0 {
+		return errors.New("it has no threads")
+	}
+	return nil
 }
 
 // TestPowerCutWriter is the process that writes for TestSimPowerCut.
