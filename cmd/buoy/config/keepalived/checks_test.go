@@ -1,0 +1,51 @@
+package keepalived
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestCommentOnUncheckedHAProxy: the comment is missing only if HAProxy is checked, or if the balancer is clearly another one.
+func TestCommentOnUncheckedHAProxy(t *testing.T) {
+	for _, c := range []struct {
+		command, script string
+		wantsComment    bool
+	}{
+		{"", "", true},
+		{"pidof haproxy", "", false},
+		{"pidof nginx", "", false},
+		{"systemctl is-active traefik", "", false},
+		{"/nowhere/check_envoy.sh", "", false},
+		{"pidof sshd", "", true},
+		{"curl -f http://127.0.0.1/", "", true},
+		{"/nowhere/check_apiserver.sh", "", true},
+		{"SCRIPT", "pidof haproxy", true},
+		{"SCRIPT", "pidof nginx", false},
+		{"SCRIPT", "pidof nginx && pidof haproxy", true},
+		{"SCRIPT", "# nginx is gone\ncurl -f http://127.0.0.1/", true},
+	} {
+		dir, err := os.MkdirTemp("", "script") // The path of t.TempDir has this test's name, and so names HAProxy.
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = os.RemoveAll(dir) })
+		script, path := filepath.Join(dir, "check"), filepath.Join(dir, "keepalived.conf")
+		conf := "vrrp_instance V {\nvirtual_ipaddress { 10.0.0.1 }\n}\n"
+		if c.command != "" {
+			conf = watching(strings.Replace(c.command, "SCRIPT", script, 1)) + strings.Replace(conf, "\n", "\ntrack_script {\nchk\n}\n", 1)
+		}
+		if err := errors.Join(os.WriteFile(script, []byte("#!/bin/sh\n"+c.script+"\n"), 0o700), os.WriteFile(path, []byte(conf), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		r, err := Convert(path, Options{Host: "lb1"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(r.YAML, "#the-check-of-haproxy") != c.wantsComment {
+			t.Errorf("%+v:\n%s", c, r.YAML)
+		}
+	}
+}
