@@ -41,7 +41,12 @@ func Compose(shared string, o MachineSettings) (string, error) {
 		own = o.Node.Advertise.Addr()
 	}
 	replaceStrings(top, func(text string) string { return strings.ReplaceAll(text, addressPlaceholder, formatURLHost(own)) })
-	top = o.applyCheckAndPorts(top)
+	if o.Socket != "" || o.Monitor != "" {
+		top = o.applyToChecks(top)
+	}
+	if len(o.Ports) > 0 {
+		top = top.withKey("ports", portsToList(o.Ports))
+	}
 	if o.Pair {
 		top = top.withKey("pair", true)
 	}
@@ -84,31 +89,28 @@ func formatAddrPort(at netip.AddrPort) string {
 	return at.String()
 }
 
-// FormatCheckAndPorts returns the haproxy check and the ports of m as YAML.
-func (m MachineSettings) FormatCheckAndPorts() string { return m.applyCheckAndPorts(nil).String() }
-
-func (m MachineSettings) applyCheckAndPorts(top mapping) mapping {
-	if m.Socket != "" || m.Monitor != "" {
-		top = m.applyToChecks(top)
+// FormatCheckAndPorts returns the haproxy check and the ports of m as YAML, for a configuration that has the checks others.
+func (m MachineSettings) FormatCheckAndPorts(others []Check) string {
+	var names []string
+	for _, check := range others {
+		names = append(names, check.Name)
 	}
-	if len(m.Ports) > 0 {
-		top = top.withKey("ports", portsToList(m.Ports))
-	}
-	return top
+	return mapping{{"checks", []any{m.buildHAProxyCheck(names)}}, {"ports", portsToList(m.Ports)}}.String()
 }
 
 // applyToChecks writes the socket and the monitor of m into every haproxy check. If the configuration has no such check, it
 // adds one beside the other checks.
 func (m MachineSettings) applyToChecks(top mapping) mapping {
-	var checks, names []any
+	var checks []any
 	if i := top.findKey("checks"); i >= 0 {
 		checks, _ = top[i].value.([]any)
 	}
+	var names []string
 	hasHAProxy := false
 	for i, item := range checks {
 		check, _ := item.(mapping)
 		if name := check.findKey("name"); name >= 0 {
-			names = append(names, check[name].value)
+			names = append(names, fmt.Sprint(check[name].value))
 		}
 		if check.findKey("haproxy") >= 0 {
 			checks[i] = check.withKey("haproxy", m.applyToHAProxyKeys(check.findChild("haproxy")))
@@ -118,12 +120,19 @@ func (m MachineSettings) applyToChecks(top mapping) mapping {
 	if hasHAProxy {
 		return top
 	}
-	added := mapping{{"haproxy", m.applyToHAProxyKeys(nil)}}
-	for name, n := "haproxy", 2; slices.Contains(names, any(name)); n++ { // A script may have the check's default name.
+	return top.withKey("checks", append(checks, m.buildHAProxyCheck(names)))
+}
+
+// buildHAProxyCheck returns a new haproxy check. It gets a name of its own if the default name is taken, as by a script of
+// keepalived.
+func (m MachineSettings) buildHAProxyCheck(takenNames []string) mapping {
+	check := mapping{{"haproxy", m.applyToHAProxyKeys(nil)}}
+	name := "haproxy"
+	for n := 2; slices.Contains(takenNames, name); n++ {
 		name = fmt.Sprintf("haproxy-%d", n)
-		added = added.withKey("name", name)
+		check = check.withKey("name", name)
 	}
-	return top.withKey("checks", append(checks, added))
+	return check
 }
 
 // applyToHAProxyKeys returns the keys of one haproxy check with the values that m sets.

@@ -50,7 +50,7 @@ func (d *doctor) describeStepsToCheck(ctx context.Context, process proc.Process)
 	own := config.MachineSettings{
 		Socket: plan.Socket, Monitor: plan.Monitor, MonitorOptional: plan.MonitorAdded, Insecure: plan.Insecure, Ports: plan.Ports,
 	}
-	lines := strings.ReplaceAll("\n"+strings.TrimSpace(own.FormatCheckAndPorts()), "\n", "\n  ")
+	lines := strings.ReplaceAll("\n"+strings.TrimSpace(own.FormatCheckAndPorts(d.Config.Checks)), "\n", "\n  ")
 	steps := fmt.Sprintf("merge this into `checks` and `ports` in %s, and run \"sudo buoy reload\":%s", d.Path, lines)
 	if diff := strings.TrimRight(plan.String(), "\n"); diff != "" {
 		return fmt.Sprintf("change %s, and run \"sudo systemctl reload haproxy\":\n%s\nThen %s", haproxy.Path, diff, steps)

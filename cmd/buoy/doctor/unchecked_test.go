@@ -29,13 +29,14 @@ func besideHAProxy(t *testing.T, frontend ...string) *doctor {
 func TestNoteOnUncheckedHAProxyHasAWorkingCheck(t *testing.T) {
 	port := testutil.FreePort(t).Port()
 	d := besideHAProxy(t, fmt.Sprintf("bind :%d", port), "http-request return status 200")
+	d.Config.Checks = []config.Check{{Name: "haproxy"}} // A script of keepalived has the default name.
 	found := d.examineUncheckedHAProxy(t.Context())
 	if len(found) != 1 || found[0].State != Skipped || found[0].Repair != "" {
 		t.Fatalf("want one note, got %+v", found)
 	}
 	lines := strings.Join(regexp.MustCompile(`(?m)^  .*\n?`).FindAllString(found[0].Found, -1), "")
 	c, err := config.Parse("buoy.yaml", []byte("  cluster: web\n  node: {id: lb1, listen: 10.0.0.2}\n  floating_ips: [203.0.113.10]\n  provider: {hetzner: }\n"+lines))
-	if err != nil || !slices.Equal(c.Ports, []uint16{port}) {
+	if err != nil || !slices.Equal(c.Ports, []uint16{port}) || c.Checks[0].Name == "haproxy" {
 		t.Fatalf("%v: %s", err, found[0].Found)
 	}
 	d.Config.Checks = c.Checks
