@@ -51,20 +51,14 @@ const (
 type contestant struct {
 	system     System
 	name, note string
-	// onlyFault, if it is set, is the only fault that the system suffers by default.
-	onlyFault string
 	// optional means that the system runs only if it is named.
 	optional bool
 }
 
 // contestants are in the order of the tables.
 var contestants = []contestant{
-	{system: Buoy{}, name: "buoy", note: "timing: lan, all else at its default"},
-	{system: Tuned, name: "keepalived", note: "keepalived well tuned: VRRPv3, an advert every 100 ms, its best check for each fault"},
-	{system: Buoy{Quick: true}, name: "buoy, quick", note: "buoy with fall: 1, which tolerates pauses of 0.25 s", onlyFault: "haproxy-hung"},
-	{system: QuickTuned, name: "keepalived, quick", note: "keepalived whose script waits for 0.25 s", onlyFault: "haproxy-hung"},
-	{system: Floor, name: "at its limits", note: "keepalived with an advert every 10 ms (not recommended)", onlyFault: "silent"},
-	{system: Usual, name: "usual", note: "keepalived with VRRPv2, an advert every second, and pidof every 2 s", optional: true},
+	{system: Buoy{}, name: "buoy", note: "the timers that `buoy setup` writes, and all else at its default"},
+	{system: Tuned, name: "keepalived", note: "VRRPv3, an advert every 250 ms, and its best check for each fault"},
 	{system: Released{}, name: releases.Newest, note: "the last release of buoy", optional: true},
 }
 
@@ -105,7 +99,7 @@ func benchFaults() []Fault {
 func (b Bench) validate() error {
 	for _, key := range b.Systems {
 		if !slices.ContainsFunc(contestants, func(c contestant) bool { return c.system.Key() == key }) {
-			return usagef("no system %q; allowed: buoy, tuned, quick-buoy, quick-tuned, floor, usual, released", key)
+			return usagef("no system %q; allowed: buoy, tuned, released", key)
 		}
 	}
 	for _, key := range b.Faults {

@@ -53,9 +53,6 @@ func (c *contest) measureCosts(ctx context.Context) error {
 	c.results.CostsDate, c.results.CostsVersion = c.results.Date, c.results.Version
 	c.lab.printLine("\n%-44s %7s %7s %10s %13s", "COSTS", "HOLDER", "STANDBY", "OWN MEMORY", "PROGRAM FILES")
 	for _, one := range c.contestants {
-		if one.onlyFault != "" {
-			continue
-		}
 		setups := []contestant{one}
 		switch one.system {
 		case Buoy{}:

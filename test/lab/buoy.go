@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/clock"
@@ -24,6 +25,9 @@ const verifyInterval = 5 * time.Second
 
 // DefaultVerify is buoy's default for that interval.
 const DefaultVerify = 30 * time.Second
+
+// SetupTiming is the value of `timing` that `buoy setup` writes.
+var SetupTiming = strings.TrimPrefix(config.NewClusterTiming, "timing: ")
 
 func (o Options) verify() time.Duration { return cmp.Or(o.Verify, verifyInterval) }
 
@@ -40,18 +44,10 @@ func (o Options) repair() time.Duration {
 }
 
 // Buoy is the program of this repository, configured as docs/by-hand.md says.
-type Buoy struct {
-	// Quick gives its check `fall: 1`, so that one timeout is a hang.
-	Quick bool
-}
+type Buoy struct{}
 
-// Key is "buoy", or "quick-buoy".
-func (s Buoy) Key() string {
-	if s.Quick {
-		return "quick-buoy"
-	}
-	return "buoy"
-}
+// Key is "buoy".
+func (Buoy) Key() string { return "buoy" }
 
 // Start runs the daemon as its unit does: without root, and ahead of what else runs there.
 func (Buoy) Start(b *Balancer) (*sandbox.Process, error) {

@@ -49,15 +49,12 @@ checks:
   - haproxy:
       socket: {{.HAProxy}}
       monitor: {{.Monitor}}
-{{- if .Quick}}
-    fall: 1
-{{- end}}
 {{.O.BuoyConfig}}
 {{- end}}
 `))
 
 // Prepare writes buoy.yaml and the secret, and gives the balancer's folders to the daemon's user.
-func (s Buoy) Prepare(_ context.Context, b *Balancer) (err error) {
+func (Buoy) Prepare(_ context.Context, b *Balancer) (err error) {
 	w := b.world
 	if w.secret == "" {
 		if w.secret, err = peernet.GenerateSecret(); err != nil {
@@ -76,7 +73,7 @@ func (s Buoy) Prepare(_ context.Context, b *Balancer) (err error) {
 	var text bytes.Buffer
 	err = buoyConfig.Execute(&text, map[string]any{
 		"B": b, "O": w.opts, "Socket": b.socket(), "Ports": w.opts.ports(), "FloatingIPs": w.opts.floatingIPs(), "Provider": b.provider(),
-		"HAProxy": b.haproxySocket(), "Monitor": "http://" + monitorHost + ":80" + haproxyfile.MonitorPath, "Quick": s.Quick,
+		"HAProxy": b.haproxySocket(), "Monitor": "http://" + monitorHost + ":80" + haproxyfile.MonitorPath,
 	})
 	return errors.Join(err,
 		b.writeSecret("secret", w.secret),

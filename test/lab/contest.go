@@ -70,9 +70,6 @@ func (c *contest) run(ctx context.Context) error {
 	}
 	c.lab.printLine("\nwithout a fault")
 	for _, one := range c.contestants {
-		if one.onlyFault != "" {
-			continue
-		}
 		if err := c.quiet(ctx, one); err != nil {
 			return fmt.Errorf("%s: %w", one.name, err)
 		}
@@ -92,9 +89,7 @@ func (c *contest) tryInTurn(ctx context.Context, f Fault) error {
 	c.lab.printLine("\n%s", f.Title)
 	for i := range trials {
 		for _, one := range c.contestants {
-			_, isKeepalived := one.system.(Keepalived)
-			isForOtherFault := one.onlyFault != "" && one.onlyFault != f.Key && len(c.bench.Systems) == 0
-			if (f.Own && isKeepalived) || isForOtherFault {
+			if _, isKeepalived := one.system.(Keepalived); f.Own && isKeepalived {
 				continue
 			}
 			t, err := c.trial(ctx, one.systemFor(f), f)
@@ -113,7 +108,10 @@ func (c *contest) tryInTurn(ctx context.Context, f Fault) error {
 
 // startWorld starts a new world. The cloud takes no time in it, which would only make all systems more alike.
 func (c *contest) startWorld(ctx context.Context, s System) (w *World, err error) {
-	o := Options{Binary: c.lab.Binary, Self: c.lab.Self, AssignIP: c.lab.AssignIP, Balancers: 3, Seed: c.chance.Uint64(), Verify: DefaultVerify}
+	o := Options{
+		Binary: c.lab.Binary, Self: c.lab.Self, AssignIP: c.lab.AssignIP, Balancers: 3, Seed: c.chance.Uint64(),
+		Timing: SetupTiming, Verify: DefaultVerify,
+	}
 	switch s.(type) {
 	case Released:
 		o.Binary = c.released
@@ -145,11 +143,7 @@ func (c *contest) trial(ctx context.Context, s System, f Fault) (report.Trial, e
 	}
 	defer w.Close()
 	// The world has settled in step with the system's own timers. A fault comes at a random point of the longest.
-	phase := time.Second
-	if s == Usual {
-		phase = 2 * time.Second
-	}
-	if err := pause(ctx, time.Duration(c.chance.Int64N(int64(phase)))); err != nil {
+	if err := pause(ctx, time.Duration(c.chance.Int64N(int64(time.Second)))); err != nil {
 		return report.Trial{}, err
 	}
 	if slices.Contains(mainFaults, f.Key) {

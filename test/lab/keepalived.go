@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
@@ -24,11 +23,8 @@ type Keepalived struct {
 	Advert  string
 	// Check is how keepalived finds out whether HAProxy runs.
 	Check Check
-	// Monitor adds a script that requests HAProxy's monitor URL, as often and as patiently as buoy's check. With Quick, it is as
-	// patient as a check with `fall: 1`.
-	Monitor, Quick bool
-	// Highest is the priority of lb1; each further balancer has 1 less. 0: as buoy's.
-	Highest int
+	// Monitor adds a script that requests HAProxy's monitor URL, as often and as patiently as buoy's check.
+	Monitor bool
 	// Multicast sends the adverts to the group instead of to each peer. Authenticated signs them, which needs version 2.
 	Multicast, Authenticated bool
 	// TracksPublicLink gives up the address when the public interface goes down.
@@ -45,17 +41,9 @@ const (
 	BySignal              // kill -0, every second
 )
 
-// The set-ups of keepalived that buoy is compared with.
-var (
-	// Usual is a common configuration.
-	Usual = Keepalived{ID: "usual", Version: 2, Advert: "1", Check: ByPidof}
-	// Tuned is a carefully tuned configuration.
-	Tuned = Keepalived{ID: "tuned", Version: 3, Advert: "0.1"}
-	// QuickTuned is Tuned with a script that tolerates only short pauses.
-	QuickTuned = Keepalived{ID: "quick-tuned", Version: 3, Advert: "0.1", Monitor: true, Quick: true}
-	// Floor has the shortest timers that are possible: it shows the cost of the network and the kernel.
-	Floor = Keepalived{ID: "floor", Version: 3, Advert: "0.01", Highest: 254}
-)
+// Tuned is the set-up of keepalived that buoy is compared with. A backup takes over after 3.45 intervals without an advert, so
+// it tolerates a pause of 2.45 intervals. That is 0.6 s, as for buoy's followers with SetupTiming.
+var Tuned = Keepalived{ID: "tuned", Version: 3, Advert: "0.25"}
 
 // withMonitor returns k with the script that asks the monitor URL. It costs much processor time, so keepalived gets it only for
 // faults that leave the process alive.
@@ -77,7 +65,7 @@ func (k Keepalived) Prepare(_ context.Context, b *Balancer) error {
 	return errors.Join(
 		// A wrapper: keepalived 2.2 resolves /bin/pidof to killall5, which it links to.
 		b.writeScript("chk_haproxy", "exec pidof "+b.haproxyName),
-		b.writeScript("chk_monitor", k.MonitorCommand("http://127.0.0.1"+haproxyfile.MonitorPath)),
+		b.writeScript("chk_monitor", MonitorCommand("http://127.0.0.1"+haproxyfile.MonitorPath)),
 		b.writeScript("assign", "exec "+b.assignCommand(strconv.Itoa(b.Droplet))),
 	)
 }
@@ -91,9 +79,6 @@ func (k Keepalived) writeConfig(b *Balancer) error {
 	}
 	if network := b.world.opts.Public; network == Hetzner || network == Layer2 {
 		node.Address = FloatingIP.String() + "/32 dev pub"
-	}
-	if k.Highest != 0 {
-		node.Priority = k.Highest - slices.Index(b.world.Balancers, b)
 	}
 	switch k.Check {
 	case ByKernel:

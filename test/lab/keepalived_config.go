@@ -32,11 +32,8 @@ func (n KeepalivedNode) FormatConfig() (string, error) {
 
 // MonitorCommand returns the command of the script chk_monitor, which requests url. keepalived 2.2 runs a script at most once a
 // second, so each run sends five requests.
-func (k Keepalived) MonitorCommand(url string) string {
-	timeout := "0.52" // two timeouts of buoy's check, and the time between them
-	if k.Quick {
-		timeout = "0.25"
-	}
+func MonitorCommand(url string) string {
+	const timeout = "0.52" // two timeouts of buoy's check, and the time between them
 	return "exec curl --silent --fail --fail-early --noproxy '*' --rate 5/s --max-time " + timeout + strings.Repeat(" "+url, 5)
 }
 

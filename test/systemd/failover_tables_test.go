@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/buoy-lb/buoy/test/lab"
 	"github.com/buoy-lb/buoy/test/releases"
 )
 
@@ -20,10 +21,7 @@ import (
 // The systems of several tables.
 var (
 	buoyFromSetup      = failoverSystem{"buoy", func(s *failoverScene) { s.startBuoy("plain") }}
-	buoyWithLAN        = failoverSystem{"buoy with `lan`", func(s *failoverScene) { s.startBuoy("lan") }}
-	defaultKeepalived  = newKeepalivedSystem("keepalived, default timers", defaultAdvert)
-	tolerantKeepalived = newKeepalivedSystem("keepalived, tuned for the same pause", tolerantAdvert)
-	tunedKeepalived    = newKeepalivedSystem("keepalived, well tuned", tunedAdvert)
+	tolerantKeepalived = newKeepalivedSystem("keepalived, tuned for the same pause", lab.Tuned.Advert)
 )
 
 func newKeepalivedSystem(name, advert string) failoverSystem {
@@ -50,7 +48,7 @@ func TestFiguresOfFailovers(t *testing.T) {
 		command: "make failovers ONLY=Failovers", cloud: 3 * time.Second, samples: 5,
 		systems: []failoverSystem{
 			{"buoy with the bridge", func(s *failoverScene) { s.startBuoy("bridged") }},
-			buoyFromSetup, defaultKeepalived, tolerantKeepalived,
+			buoyFromSetup, newKeepalivedSystem("keepalived, default timers", "1"), tolerantKeepalived,
 		},
 		faults: []failoverFault{
 			{name: "HAProxy crashes, and systemd restarts it", begin: signalWorker(unix.SIGKILL)},
@@ -63,73 +61,51 @@ func TestFiguresOfFailovers(t *testing.T) {
 	publish(t, "docs/benchmarks.md", "failovers", figures.Markdown())
 }
 
-// TestFiguresOfShortTimers measures what `timing: lan` gains, beside a keepalived with short timers.
-func TestFiguresOfShortTimers(t *testing.T) {
+// TestFiguresOfTimers measures what short timers gain when a machine is lost, and what they cost when it pauses or packets get lost.
+func TestFiguresOfTimers(t *testing.T) {
 	figures := beginFailoverFigures(t)
 	s := installFailoverSystems(newScene(t))
-	killed := failoverFault{
-		name:  "HAProxy is killed, and stays down",
-		begin: func(m *machine) { m.run("pkill -KILL haproxy") },
-		end:   func(m *machine) { m.run("systemctl start haproxy") },
+	s.measureTable(&figures, failoverTable{
+		command: "make failovers ONLY=Timers", cloud: time.Second, samples: 5,
+		systems: []failoverSystem{
+			buoyFromSetup,
+			{"buoy with `lan`", func(s *failoverScene) { s.startBuoy("lan") }},
+			tolerantKeepalived,
+			newKeepalivedSystem("keepalived, an advert every 100 ms", "0.1"),
+		},
+		faults: []failoverFault{machineIsLost, {name: "five pauses of 0.5 s", begin: pauseFiveTimes}, s.newPowerCutWithPacketLoss()},
+	})
+	publish(t, "docs/benchmarks.md", "timers", figures.Markdown())
+}
+
+func pauseFiveTimes(m *machine) {
+	for range 5 {
+		m.pause(500 * time.Millisecond)
+		time.Sleep(time.Second + rand.N(time.Second))
 	}
-	runOnAll(s.machines, `mkdir /etc/systemd/system/haproxy.service.d
-		printf '[Service]\nRestart=no\n' >/etc/systemd/system/haproxy.service.d/stay-down.conf; systemctl daemon-reload`)
-	s.measureTable(&figures, failoverTable{
-		command: "make failovers ONLY=ShortTimers", cloud: time.Second, samples: 5,
-		systems: []failoverSystem{buoyFromSetup, buoyWithLAN, tunedKeepalived},
-		faults:  []failoverFault{killed, haproxyHangs, machineIsLost},
-	})
-	publish(t, "docs/benchmarks.md", "short-timers", figures.Markdown())
 }
 
-// TestFiguresOfPacketLoss cuts the holder's power while packets between the members get lost.
-func TestFiguresOfPacketLoss(t *testing.T) {
-	figures := beginFailoverFigures(t)
-	s := installFailoverSystems(newScene(t))
-	s.measureTable(&figures, failoverTable{
-		command: "make failovers ONLY=PacketLoss", cloud: time.Second, samples: 11,
-		systems: []failoverSystem{buoyFromSetup, buoyWithLAN, defaultKeepalived},
-		faults: []failoverFault{{
-			name: "the power is cut, at 8 % loss",
-			begin: func(holder *machine) {
-				for _, m := range s.machines {
-					m.losePackets(8)
-				}
-				began := time.Now()
-				time.Sleep(3 * time.Second)
-				s.movedEarly = len(s.cloud.Writes(began)) > 0
-				holder.cutPower()
-			},
-			end: func(holder *machine) {
-				for _, m := range s.machines[1:] {
-					m.removeFirewallRules()
-				}
-				holder.switchOn()
-			},
-			limits: []time.Duration{20 * time.Second, 20 * time.Second},
-		}},
-	})
-	publish(t, "docs/benchmarks.md", "packet-loss", figures.Markdown())
-}
-
-// TestFiguresOfPauses pauses the holder's machine five times in each sample.
-func TestFiguresOfPauses(t *testing.T) {
-	figures := beginFailoverFigures(t)
-	s := installFailoverSystems(newScene(t))
-	pauses := func(d time.Duration) failoverFault {
-		return failoverFault{name: fmt.Sprintf("five pauses of %v s", d.Seconds()), begin: func(m *machine) {
-			for range 5 {
-				m.pause(d)
-				time.Sleep(time.Second + rand.N(time.Second))
+// newPowerCutWithPacketLoss returns a fault that cuts the holder's power while packets between the members get lost.
+func (s *failoverScene) newPowerCutWithPacketLoss() failoverFault {
+	return failoverFault{
+		name: "the power is cut, at 8 % packet loss",
+		begin: func(holder *machine) {
+			for _, m := range s.machines {
+				m.losePackets(8)
 			}
-		}}
+			began := time.Now()
+			time.Sleep(3 * time.Second)
+			s.movedEarly = len(s.cloud.Writes(began)) > 0
+			holder.cutPower()
+		},
+		end: func(holder *machine) {
+			for _, m := range s.machines[1:] {
+				m.removeFirewallRules()
+			}
+			holder.switchOn()
+		},
+		limits: []time.Duration{20 * time.Second, 20 * time.Second},
 	}
-	s.measureTable(&figures, failoverTable{
-		command: "make failovers ONLY=Pauses", cloud: time.Second, samples: 3,
-		systems: []failoverSystem{buoyFromSetup, buoyWithLAN, tolerantKeepalived, tunedKeepalived},
-		faults:  []failoverFault{pauses(400 * time.Millisecond), pauses(550 * time.Millisecond)},
-	})
-	publish(t, "docs/benchmarks.md", "pauses", figures.Markdown())
 }
 
 // TestFiguresOfCostAtRest wants the daemons that `buoy setup` installs to use no more processor time than those of the previous
@@ -186,7 +162,7 @@ func TestFiguresOfSlowDisks(t *testing.T) {
 		systems: []failoverSystem{
 			{"buoy, 100 ms per fsync", startBuoyWith(100 * time.Millisecond)},
 			{"buoy, 250 ms per fsync", startBuoyWith(250 * time.Millisecond)},
-			newKeepalivedSystem("keepalived, any disk", tolerantAdvert),
+			newKeepalivedSystem("keepalived, any disk", lab.Tuned.Advert),
 		},
 		faults: []failoverFault{
 			{
@@ -222,7 +198,7 @@ func TestFiguresOfStoppedServer(t *testing.T) {
 		command: "make failovers ONLY=StoppedServer", cloud: cloudTime, samples: 5,
 		systems: []failoverSystem{
 			buoyFromSetup,
-			{"keepalived with `monitor fail`", func(s *failoverScene) { s.startKeepalived("monitored", tunedAdvert) }},
+			{"keepalived with `monitor fail`", func(s *failoverScene) { s.startKeepalived("monitored", lab.Tuned.Advert) }},
 		},
 		faults: []failoverFault{{
 			name:   "its only server stops",

@@ -233,7 +233,7 @@ func (s *failoverScene) countMoves(ctx context.Context) (moves int) {
 	return moves
 }
 
-// installKeepalived writes the lab's well-tuned configuration on the machine with this index. It has only the script:
+// installKeepalived writes the lab's tuned configuration on the machine with this index. It has only the script:
 // track_process does not work here, because the kernel reports ended processes only to its first namespace.
 func (m *machine) installKeepalived(index int) {
 	m.t.Helper()
@@ -250,20 +250,12 @@ func (m *machine) installKeepalived(index int) {
 	config, err := node.FormatConfig()
 	m.must(err)
 	m.writeFile("/etc/keepalived/keepalived.conf", config)
-	m.writeFile("/usr/local/bin/chk_monitor", "#!/bin/sh\n"+node.MonitorCommand("http://127.0.0.1/buoy-health")+"\n")
+	m.writeFile("/usr/local/bin/chk_monitor", "#!/bin/sh\n"+lab.MonitorCommand("http://127.0.0.1/buoy-health")+"\n")
 	m.writeFile("/usr/local/bin/assign", fmt.Sprintf("#!/bin/sh\nexec /usr/local/bin/assign-ip %v %d\n", floatingIP, firstDroplet+index+1))
 	m.writeFile("/usr/local/bin/assign-ip", assignIP)
 	m.writeFile("/root/do-token", token+"\n")
 	m.run("chmod 755 /usr/local/bin/*; systemctl disable keepalived") // It must not start beside buoy after a power cut.
 }
-
-// These are intervals of keepalived's adverts, in seconds. A backup takes over after 3.45 intervals without an advert, so it
-// tolerates a pause of 2.45 intervals.
-const (
-	defaultAdvert  = "1"
-	tolerantAdvert = "0.25" // tolerates 0.6 s, as buoy's followers do with the timers of `buoy setup`
-	tunedAdvert    = "0.1"
-)
 
 // startKeepalived uses the haproxy.cfg from a folder. It starts lb1 first, so that no backup asks the cloud.
 func (s *failoverScene) startKeepalived(folder, advert string) {

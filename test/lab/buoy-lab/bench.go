@@ -30,7 +30,7 @@ func benchCommand(f *flags) *cobra.Command {
 	c.Flags().StringVar(&b.Results, "results", "", "file for all figures (default: results.json in --docs)")
 	c.Flags().StringVar(&b.Version, "buoy-version", "", "what to call the daemon under test")
 	c.Flags().StringSliceVar(&b.Faults, "faults", nil, "only these faults")
-	c.Flags().StringSliceVar(&b.Systems, "systems", nil, "these of buoy, tuned, quick-buoy, quick-tuned, floor, usual, released (default: the first five)")
+	c.Flags().StringSliceVar(&b.Systems, "systems", nil, "these of buoy, tuned and released (default: the first two)")
 	c.Flags().DurationVar(&b.Quiet, "quiet", 20*time.Second, "how long to watch a cluster at rest; 0 skips all that has no fault")
 	c.Flags().DurationVar(&b.Load, "load", 30*time.Second, "how long to keep all cores busy")
 	return c

@@ -82,7 +82,7 @@ func TestE2EBenchReports(t *testing.T) {
 	t.Logf("%s", out)
 	for file, wants := range map[string][]string{
 		"benchmarks.md":  {"| HAProxy killed"},
-		"benchmarks.svg": {"keepalived well tuned"},
+		"benchmarks.svg": {"an advert every 250 ms"},
 		"results.json":   {`"fault": "haproxy-killed"`},
 	} {
 		text, err := os.ReadFile(filepath.Join(docs, file))

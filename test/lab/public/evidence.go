@@ -29,8 +29,6 @@ func evidencePlays() []Play {
 		if p.networks == nil {
 			plays[i].networks = onlyDO
 		}
-		// These plays are long, and not about elections. Those that judge a short outage keep the default timing.
-		plays[i].setup.SlowTiming = !p.setup.Pair && (p.within == 0 || p.within > byNeighbours)
 	}
 	return plays
 }

@@ -33,7 +33,6 @@ type Setup struct {
 	Container  bool // HAProxy has a network and process IDs of its own, as in Docker
 	Proxy      bool // the API is reached through a proxy on the private network
 	Bridge     bool // buoy bridge runs
-	SlowTiming bool // the daemons have `timing: wan`
 	Older      int  // the number of the machine that runs the last release
 	Size       Size
 	// TwoZones: the API has a name with two addresses, of which one can fail.
@@ -65,7 +64,8 @@ type Size struct {
 // options returns the options of the world for this setup, without its programs.
 func (s Setup) options(network lab.Network) lab.Options {
 	o := lab.Options{
-		Public: network, Light: true, Preassigned: true, LenientMonitor: true, Verify: lab.DefaultVerify, Assign: MoveTime,
+		Public: network, Light: true, Preassigned: true, LenientMonitor: true,
+		Timing: lab.SetupTiming, Verify: lab.DefaultVerify, Assign: MoveTime,
 		Balancers: cmp.Or(s.Size.Machines, 3), Priorities: slices.Repeat([]int{100}, 9),
 		FloatingIPs: s.addresses(), Spread: s.Size.IPv4 > 1, Ports: s.ports(), BuoyConfig: "bridge: {client_address: lost}",
 		Pair: s.Pair, Witness: s.Witness, Command: s.Command, Container: s.Container, Proxy: s.Proxy, TwoZones: s.TwoZones,
@@ -78,9 +78,6 @@ func (s Setup) options(network lab.Network) lab.Options {
 	}
 	if s.Preferred {
 		o.Priorities[0] = 110
-	}
-	if s.SlowTiming {
-		o.Timing = "wan"
 	}
 	return o
 }

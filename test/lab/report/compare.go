@@ -59,35 +59,3 @@ func costs(r Results) []byte {
 	}
 	return b.Bytes()
 }
-
-// stages shows which part of a failover takes how long.
-func stages(r Results) []byte {
-	times := []func(Trial) *float64{
-		func(t Trial) *float64 { return t.Detected },
-		func(t Trial) *float64 { return t.Elected },
-		asked,
-	}
-	g := grid{head: []string{"Fault", "Detected", "Elected", "Asked"}, align: "lrrr"}
-	for _, f := range r.Faults {
-		trials := r.trials(f.Key, Buoy)
-		if len(trials) == 0 {
-			continue
-		}
-		row := []string{escape(f.Title)}
-		for _, time := range times {
-			s := known(trials, time)
-			text := none
-			if s.N > 0 {
-				text = ms(s.P50)
-			}
-			if s.N > 0 && s.N < len(trials) {
-				text += fmt.Sprintf(" (%d of %d)", s.N, len(trials))
-			}
-			row = append(row, text)
-		}
-		g.add(row...)
-	}
-	b := bytes.NewBufferString("Medians, counted from the fault.\n\n")
-	g.markdown(b)
-	return b.Bytes()
-}

@@ -6,14 +6,15 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The blocks that say what was run, on what, and what came with it.
 
 func method(r Results) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "Measured on %s, on one machine, against a fake cloud that takes %s to move an address. ",
-		r.Date.UTC().Format("2006-01-02"), ms(r.AssignMS))
+	fmt.Fprintf(&b, "Measured on %s by `%s`, against a fake cloud that takes %s to move an address. ",
+		r.Date.UTC().Format(time.DateOnly), r.Command, ms(r.AssignMS))
 	b.WriteString("The systems take turns, and each sample has a new cluster. Percentiles are nearest ranks. " +
 		"The interval of the p50 comes from the order of the samples, and assumes no distribution. " +
 		"[results.json](results.json) has every sample, and the version of buoy.\n")
@@ -80,32 +81,5 @@ func moves(r Results) []byte {
 	if noise > 0 {
 		fmt.Fprintf(b, "\nWith no condition and no move, the longest gap is %s: in all tables, smaller differences are noise.\n", ms(noise))
 	}
-	return b.Bytes()
-}
-
-// odd lists for each system what was odd in its trials, under all faults together.
-func odd(r Results) []byte {
-	var b bytes.Buffer
-	for _, s := range r.Systems {
-		var trials []Trial
-		for _, f := range r.Faults {
-			trials = append(trials, r.trials(f.Key, s.Key)...)
-		}
-		for _, o := range oddities(trials) {
-			fmt.Fprintf(&b, "- %s: %s (%d of %s)\n", escape(r.name(s.Key)), escape(o.what), o.n, count(len(trials), "sample"))
-		}
-	}
-	if b.Len() == 0 {
-		b.WriteString("No sample had such a result.\n")
-	}
-	return b.Bytes()
-}
-
-func repeat(r Results) []byte {
-	var b bytes.Buffer
-	if r.Command != "" {
-		fmt.Fprintf(&b, "```sh\n%s\n```\n\n", strings.TrimSpace(r.Command))
-	}
-	fmt.Fprintf(&b, "This run began at %s with the seed %d.\n", r.Date.UTC().Format("2006-01-02 15:04 MST"), r.Seed)
 	return b.Bytes()
 }

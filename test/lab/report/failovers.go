@@ -60,17 +60,23 @@ func mergeVariants(rows []OutageRow) (merged []OutageRow) {
 // Markdown returns the whole table, and how it was measured.
 func (f Failovers) Markdown() []byte {
 	b := bytes.NewBuffer(f.tabulate(func(trials []Trial) string {
-		var moves []string
-		for _, t := range trials {
-			moves = append(moves, fmt.Sprint(t.Moves))
-		}
-		return pair(measure(trials, outage).Summary) + "<br>moves: " + strings.Join(moves, ", ")
+		return fmt.Sprintf("%s (%s)", pair(measure(trials, outage).Summary), formatMoves(trials))
 	}))
-	fmt.Fprintf(b, "\nThe longest time without an answer, as p50 / longest of %s, and the moves in each sample. The cloud takes %s. "+
+	fmt.Fprintf(b, "\nThe longest time without an answer, as p50 / longest of %s, and in brackets the moves in a sample. The cloud takes %s. "+
 		"Measured on %s on %d cores, load %.1f, by `%s`.\n",
 		count(len(f.Rows[0].Systems[0]), "sample"), seconds(float64(f.Rows[0].Cloud.Milliseconds())),
 		f.Date.Format(time.DateOnly), f.Machine.Cores, f.Machine.Load1, f.Command)
 	return b.Bytes()
+}
+
+// formatMoves returns the number of moves in each trial, or the range of these numbers if they differ.
+func formatMoves(trials []Trial) string {
+	byMoves := func(a, b Trial) int { return a.Moves - b.Moves }
+	fewest, most := slices.MinFunc(trials, byMoves).Moves, slices.MaxFunc(trials, byMoves).Moves
+	if fewest == most {
+		return fmt.Sprint(most)
+	}
+	return fmt.Sprintf("%d–%d", fewest, most)
 }
 
 // tabulate returns a table with a row for each fault, and a column for each system.

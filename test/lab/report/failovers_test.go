@@ -14,7 +14,7 @@ func TestFailoversTellOfEachMove(t *testing.T) {
 	if got, want := string(f.Headline()), "| crash | 20 ms, no move | 200 ms |\n"; !strings.HasSuffix(got, want) {
 		t.Errorf("the headline lacks %q:\n%s", want, got)
 	}
-	for _, want := range []string{"| 20 / 30 ms<br>moves: 0, 0, 0 | 200 ms / 3.10 s<br>moves: 0, 1, 0 |", "of 3 samples", "The cloud takes 3 s."} {
+	for _, want := range []string{"| 20 / 30 ms (0) | 200 ms / 3.10 s (0–1) |", "of 3 samples", "The cloud takes 3 s."} {
 		if got := string(f.Markdown()); !strings.Contains(got, want) {
 			t.Errorf("the table lacks %q:\n%s", want, got)
 		}

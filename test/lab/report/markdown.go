@@ -37,23 +37,11 @@ to move the address. What the cloud then takes is not in it.
 
 {costs}
 
-## Where buoy's time goes
-
-{stages}
-
 ## Moves without cause
 
 Nothing here is a reason to move the address.
 
 {moves}
-
-## What was odd
-
-{odd}
-
-## Repeat it
-
-{repeat}
 `
 
 // Markdown writes the whole document, with prose of its own. A document that exists is
@@ -77,9 +65,6 @@ func blocks(r Results) []block {
 		{"machine", machine(r)},
 		{"asked", askedTable(r)},
 		{"costs", costs(r)},
-		{"stages", stages(r)},
 		{"moves", moves(r)},
-		{"odd", odd(r)},
-		{"repeat", repeat(r)},
 	}
 }

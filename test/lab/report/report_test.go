@@ -340,22 +340,22 @@ func TestProseSurvivesRefresh(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	edited := bytes.Replace(doc, []byte("## What was odd\n"), []byte("## What was odd\n\nBy hand.\n"), 1)
+	edited := bytes.Replace(doc, []byte("## What ran\n"), []byte("## What ran\n\nBy hand.\n"), 1)
 	r := sample()
-	r.Seed = 4711
+	r.Command = "make bench SEED=47"
 	got, err := Refresh(edited, r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := bytes.Replace(edited, []byte("the seed 42"), []byte("the seed 4711"), 1)
+	want := bytes.Replace(edited, []byte("SEED=42"), []byte("SEED=47"), 1)
 	if !bytes.Equal(got, want) {
 		t.Errorf("got\n%s", got)
 	}
-	if _, err := Refresh(bytes.Replace(doc, []byte("<!-- end odd -->\n"), nil, 1), r); err == nil {
+	if _, err := Refresh(bytes.Replace(doc, []byte("<!-- end costs -->\n"), nil, 1), r); err == nil {
 		t.Error("a block was lost, and Refresh did not say so")
 	}
-	short := "<!-- begin repeat -->\n<!-- end repeat -->\n"
-	if got, err := Refresh([]byte(short), r); err != nil || !bytes.Contains(got, []byte("seed")) {
+	short := "<!-- begin method -->\n<!-- end method -->\n"
+	if got, err := Refresh([]byte(short), r); err != nil || !bytes.Contains(got, []byte(r.Command)) {
 		t.Errorf("a document with only one block: %v\n%s", err, got)
 	}
 }

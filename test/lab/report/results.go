@@ -12,12 +12,8 @@ import (
 	"time"
 )
 
-// Buoy is the Key of the system that the others are compared with; Control the Condition
-// of a Quiet in which nothing was done at all.
-const (
-	Buoy    = "buoy"
-	Control = "nothing (control)"
-)
+// Control is the Condition of a Quiet in which nothing was done at all.
+const Control = "nothing (control)"
 
 // Results is one run. All durations are milliseconds, so that results.json can be read
 // with grep; a pointer is nil where there is no figure.

@@ -78,17 +78,6 @@ func measure(trials []Trial, time func(Trial) *float64) spread {
 	return s
 }
 
-// known is the other view, for stages: the times that there are.
-func known(trials []Trial, time func(Trial) *float64) Summary {
-	var values []float64
-	for _, t := range trials {
-		if v := time(t); v != nil {
-			values = append(values, *v)
-		}
-	}
-	return Summarise(values)
-}
-
 // bounded says "never (> 8 s)": what is known of a time that never came is the wait.
 func (s spread) bounded() string {
 	if s.bound <= 0 || math.IsInf(s.bound, 1) {
