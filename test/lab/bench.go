@@ -32,8 +32,11 @@ type Bench struct {
 	Quiet, Load time.Duration
 }
 
-// mainFaults are the faults that get the most samples.
-var mainFaults = []string{"haproxy-killed", "haproxy-hung", "silent"}
+// These are the keys of the faults that are measured. The main faults get the most samples.
+var (
+	mainFaults  = []string{"haproxy-killed", "haproxy-hung", "silent"}
+	minorFaults = []string{"daemon-killed-asking", "daemon-stopped", "daemon-hung"}
+)
 
 // minorTrials returns how often a fault is tried that is not among the main faults.
 func (b Bench) minorTrials() int { return (b.Trials + 5) / 6 }
@@ -83,12 +86,12 @@ func benchFaults() []Fault {
 		switch {
 		case slices.Contains(mainFaults, f.Key):
 			main = append(main, f)
-		case (f.Shared || f.Own) && f.Moves:
+		case slices.Contains(minorFaults, f.Key):
 			minor = append(minor, f)
 		}
 	}
 	twoLost := Fault{
-		Key: "two-lost", Title: "two of three machines lost", Shared: true, Moves: true,
+		Key: "two-lost", Title: "two of three machines lost", Moves: true,
 		Begin: func(_ context.Context, s *Scene) error { return errors.Join(s.Others[0].Unplug(), s.Victim.Unplug()) },
 		End:   func(_ context.Context, s *Scene) error { return errors.Join(s.Others[0].Plug(), s.Victim.Plug()) },
 	}

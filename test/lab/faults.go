@@ -58,22 +58,22 @@ func haproxyFaults() []Fault {
 	startHAProxy := func(ctx context.Context, s *Scene) error { return s.Victim.StartHAProxy(ctx) }
 	return []Fault{
 		{
-			Key: "haproxy-killed", Title: "HAProxy killed (-9)", Shared: true, Moves: true,
+			Key: "haproxy-killed", Title: "HAProxy killed (-9)", Moves: true,
 			Begin: func(_ context.Context, s *Scene) error { s.Victim.KillHAProxy(); return nil },
 			End:   startHAProxy,
 		},
 		{
-			Key: "haproxy-hung", Title: "HAProxy hung (SIGSTOP)", Shared: true, Moves: true, NeedsMonitor: true,
+			Key: "haproxy-hung", Title: "HAProxy hung (SIGSTOP)", Moves: true, NeedsMonitor: true,
 			Begin: func(_ context.Context, s *Scene) error { s.Victim.HangHAProxy(); return nil },
 			End:   func(_ context.Context, s *Scene) error { s.Victim.ResumeHAProxy(); return nil },
 		},
 		{
-			Key: "haproxy-stopped", Title: "HAProxy stopped cleanly", Shared: true, Moves: true,
+			Key: "haproxy-stopped", Title: "HAProxy stopped cleanly", Moves: true,
 			Begin: func(ctx context.Context, s *Scene) error { return s.Victim.StopHAProxy(ctx) },
 			End:   startHAProxy,
 		},
 		{
-			Key: "haproxy-reloaded", Title: "HAProxy reloaded, 10 times", Shared: true, Hold: 3 * time.Second,
+			Key: "haproxy-reloaded", Title: "HAProxy reloaded, 10 times", Hold: 3 * time.Second,
 			Begin: func(ctx context.Context, s *Scene) error {
 				s.Note("HAProxy of "+s.Victim.Name+" reloaded", Cause{})
 				for range 10 {
@@ -85,9 +85,9 @@ func haproxyFaults() []Fault {
 				return nil
 			},
 		},
-		{Key: "haproxy-paused", Title: "HAProxy paused for 0.2 s, 10 times", Shared: true, Stays: true, Begin: pauseHAProxy},
+		{Key: "haproxy-paused", Title: "HAProxy paused for 0.2 s, 10 times", Stays: true, Begin: pauseHAProxy},
 		{
-			Key: "haproxy-reload-failed", Title: "HAProxy reloaded with a broken configuration", Shared: true, Hold: 3 * time.Second,
+			Key: "haproxy-reload-failed", Title: "HAProxy reloaded with a broken configuration", Hold: 3 * time.Second,
 			Begin: func(_ context.Context, s *Scene) error {
 				s.Note("a reload of HAProxy of "+s.Victim.Name+" fails", Cause{})
 				s.onEnd(func() {
@@ -102,7 +102,7 @@ func haproxyFaults() []Fault {
 			},
 		},
 		{
-			Key: "haproxy-full", Title: "HAProxy at its maxconn", Shared: true, Hold: brief,
+			Key: "haproxy-full", Title: "HAProxy at its maxconn", Hold: brief,
 			Note: "Clients without a connection are not served. They would fill any other balancer, too.",
 			Begin: func(_ context.Context, s *Scene) error {
 				s.Note("HAProxy of "+s.Victim.Name+" full", Cause{Rough: true})
@@ -110,7 +110,7 @@ func haproxyFaults() []Fault {
 			},
 		},
 		{
-			Key: "stats-busy", Title: "all 10 sessions of HAProxy's stats socket taken", Shared: true, Hold: brief,
+			Key: "stats-busy", Title: "all 10 sessions of HAProxy's stats socket taken", Hold: brief,
 			Begin: func(_ context.Context, s *Scene) error {
 				s.Note("stats socket of "+s.Victim.Name+" busy", Cause{Rough: true})
 				return s.hold("unix", s.Victim.haproxySocket(), 10, "stats socket has room")
@@ -176,12 +176,12 @@ func daemonFaults() []Fault {
 			},
 		},
 		{
-			Key: "daemon-stopped", Title: "daemon stopped cleanly", Note: serves, Shared: true, Moves: true,
+			Key: "daemon-stopped", Title: "daemon stopped cleanly", Note: serves, Moves: true,
 			Begin: func(ctx context.Context, s *Scene) error { return s.Victim.StopDaemon(ctx) },
 			End:   startDaemon,
 		},
 		{
-			Key: "daemon-hung", Title: "daemon hung (SIGSTOP)", Note: serves, Shared: true, Moves: true, StaysInPair: true,
+			Key: "daemon-hung", Title: "daemon hung (SIGSTOP)", Note: serves, Moves: true, StaysInPair: true,
 			Begin: func(_ context.Context, s *Scene) error { s.Victim.HangDaemon(); return nil },
 			End:   func(_ context.Context, s *Scene) error { s.Victim.ResumeDaemon(); return nil },
 		},

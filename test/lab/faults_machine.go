@@ -16,7 +16,7 @@ import (
 func machineFaults() []Fault {
 	return []Fault{
 		{
-			Key: "saturated", Title: "all cores saturated (4 busy loops each)", Shared: true, Hold: 10 * time.Second,
+			Key: "saturated", Title: "all cores saturated (4 busy loops each)", Hold: 10 * time.Second,
 			Begin: func(_ context.Context, s *Scene) error {
 				s.Note("cores saturated", Cause{Rough: true})
 				spin, err := s.start(nil, 0, os.Stderr, nil, s.opts.Self, "spin", fmt.Sprint(4*runtime.NumCPU()))

@@ -24,12 +24,12 @@ func networkFaults() []Fault {
 	const cutOff = 3 * time.Second
 	return []Fault{
 		{
-			Key: "unplugged", Title: "host isolated (cable pulled)", Shared: true, Moves: true,
+			Key: "unplugged", Title: "host isolated (cable pulled)", Moves: true,
 			Begin: func(_ context.Context, s *Scene) error { return s.Victim.Unplug() },
 			End:   func(_ context.Context, s *Scene) error { return s.Victim.Plug() },
 		},
 		{
-			Key: "silent", Title: "host isolated (frames lost)", Shared: true, Moves: true,
+			Key: "silent", Title: "host isolated (frames lost)", Moves: true,
 			Begin: func(_ context.Context, s *Scene) error {
 				s.cut(s.Victim.Name+" isolated", func() {
 					for _, other := range s.hosts() {
@@ -40,7 +40,7 @@ func networkFaults() []Fault {
 			},
 		},
 		{
-			Key: "mute", Title: "host isolated one way (it receives, but cannot send)", Shared: true, Moves: true,
+			Key: "mute", Title: "host isolated one way (it receives, but cannot send)", Moves: true,
 			Begin: func(_ context.Context, s *Scene) error {
 				s.cut(s.Victim.Name+" mute", func() {
 					for _, other := range s.hosts() {
