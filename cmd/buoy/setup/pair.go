@@ -74,7 +74,7 @@ func (s *Setup) printPairLimits() {
 The limits of a pair (details: /usr/share/doc/buoy/docs/pair.md):
   - While the standby is down, there is no failover and no failback.
   - If both fail and the wrong one returns, the site may need "buoy recover".
-  - Detecting a failed machine takes 2 s instead of 0.2 s.
+  - Detecting a failed machine takes about a second longer.
   - A network partition can cause one unnecessary failover.`)
 }
 
