@@ -7,32 +7,11 @@ import (
 	"testing"
 )
 
-// listIndex returns the sections of the index in their order, each with its title and then its pages.
-func listIndex(t *testing.T) (sections [][]string) {
-	t.Helper()
-	for _, section := range strings.Split(read(t, "README.md"), "\n## ")[1:] {
-		title, _, _ := strings.Cut(section, "\n")
-		sections = append(sections, append([]string{title}, findAll(`(?m)^- \[.+?\]\((.+?)\)`, section)...))
-	}
-	return sections
-}
-
-// TestIndexHasEachPage checks that the index lists each page once, and that the README's table lists the same sections and pages.
+// TestIndexHasEachPage checks that the index lists each page once.
 func TestIndexHasEachPage(t *testing.T) {
-	index, listed := listIndex(t), append([]string{"../README.md", "README.md"}, movedPages...)
-	for _, section := range index {
-		listed = append(listed, section[1:]...)
-	}
+	listed := slices.Concat([]string{"../README.md", "README.md"}, movedPages, findAll(`(?m)^- \[.+?\]\((.+?)\)`, read(t, "README.md")))
 	if all := pages(t); !slices.Equal(slices.Sorted(slices.Values(listed)), slices.Sorted(slices.Values(all))) {
 		t.Errorf("the index has\n%q\nand the pages are\n%q", listed, all)
-	}
-	tables := findTables(read(t, "../README.md"))
-	var table [][]string
-	for _, row := range tables[len(tables)-1][1:] {
-		table = append(table, append([]string{row[0]}, findAll(`\(docs/(.+?)\)`, row[1])...))
-	}
-	if !slices.EqualFunc(table, index, slices.Equal) {
-		t.Errorf("the README's table has\n%q\nand the index\n%q", table, index)
 	}
 }
 

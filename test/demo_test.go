@@ -116,7 +116,7 @@ func transcript(t *testing.T) (lines []string) {
 	_, block, _ := strings.Cut(string(page), "\nmake test\n```\n\n```\n")
 	block, _, _ = strings.Cut(block, "\n```\n")
 	for line := range strings.Lines(block + "\n") {
-		if line, _, _ = strings.Cut(strings.TrimSpace(line), ";"); line != "" {
+		if line, _, _ = strings.Cut(strings.TrimSpace(line), ";"); line != "" && line != "[…]" {
 			lines = append(lines, line)
 		}
 	}
