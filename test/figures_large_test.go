@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
@@ -27,6 +28,7 @@ func TestFiguresLargeConfiguration(t *testing.T) {
 			}
 			for _, n := range s.w.Nodes() {
 				n.Binary = testutil.ReleaseBuoy(t)
+				s.editFile(n.ConfigFile(), `timing: .*`, config.NewClusterTiming)
 				s.editFile(n.ConfigFile(), `      monitor: .*\n`, "") // without it, buoy asks the stats socket most often
 				s.writeMap(n.Name, sitesMap)
 				s.reload(n.Name, `global`, "global")

@@ -31,7 +31,6 @@ type Fault struct {
 	Key   string // for flags, seeds and tables: "haproxy-killed"
 	Title string // for people: "HAProxy killed"
 	Note  string // what to know when reading its figures
-
 	// NeedsMonitor: HAProxy's process lives on, so keepalived needs a script that asks the monitor URL.
 	NeedsMonitor bool
 	// Own: keepalived has no counterpart, but buoy's figures for it are of interest.

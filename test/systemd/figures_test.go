@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -25,8 +26,8 @@ func TestFiguresOfAMonth(t *testing.T) {
 	s, _ := onDigitalOcean(t, 5*time.Second)
 	s.setUp()
 	var b bytes.Buffer
-	b.WriteString("| Operation | Failed requests | Longest gap | Moves | Downloads cut |\n| --- | --: | --: | --: | --: |\n")
-	for _, r := range s.month() {
+	b.WriteString("| Operations | Failed requests | Longest gap | Moves | Downloads cut |\n| --- | --: | --: | --: | --: |\n")
+	for _, r := range mergeAlikeRows(s.month()) {
 		cut := 0
 		if r.cut {
 			cut = 1
@@ -37,6 +38,20 @@ func TestFiguresOfAMonth(t *testing.T) {
 		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), load)
 	t.Logf("\n%s", &b)
 	publish(t, "docs/benchmarks.md", "month", b.Bytes())
+}
+
+// mergeAlikeRows returns one row for all operations whose results differ only in the gap. That row has the longest gap.
+func mergeAlikeRows(rows []row) (merged []row) {
+	for _, r := range rows {
+		i := slices.IndexFunc(merged, func(m row) bool { return m.failed == r.failed && m.moves == r.moves && m.cut == r.cut })
+		if i < 0 {
+			merged = append(merged, r)
+			continue
+		}
+		merged[i].operation += "; " + r.operation
+		merged[i].gap = max(merged[i].gap, r.gap)
+	}
+	return merged
 }
 
 // publish writes figures into a block of a page.
