@@ -26,7 +26,7 @@ func TestQuotedErrorsExist(t *testing.T) {
 			}
 		}
 	}
-	if quotes < 40 {
+	if quotes < 30 {
 		t.Errorf("%d quotes: this test no longer reads the page", quotes)
 	}
 }

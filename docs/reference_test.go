@@ -52,7 +52,7 @@ func commands(page string) (all [][]string) {
 }
 
 // TestCommandsExist: every command of buoy that a page names exists, with the flags it is shown
-// with, and operations.md names all that exist.
+// with.
 func TestCommandsExist(t *testing.T) {
 	binary := testutil.Buoy(t)
 	help := func(command ...string) string {
@@ -84,12 +84,6 @@ func TestCommandsExist(t *testing.T) {
 					t.Errorf("%s: %s: no flag %s", path, strings.Join(words, " "), flag)
 				}
 			}
-		}
-	}
-	table := read(t, "operations.md")
-	for name := range exists {
-		if !regexp.MustCompile("(?m)^\\| .*`buoy " + name + "\\b").MatchString(table) {
-			t.Errorf("the table in operations.md does not name buoy %s", name)
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 // the block's first line.
 var typists = map[string]string{
 	"README.md: make demo":                 "test/demo_test.go",
-	"benchmarks.md: make bench":            "test/lab/buoy-lab/main_test.go",
 	"command.md: #!/bin/sh":                "assigner/command/keepalived_test.go",
 	"command.md: buoy assign 203.0.113.10": "cmd/buoy/testdata/full/assign.txtar",
 	"containers.md: ":                      "test/systemd/containers_test.go",
@@ -27,7 +26,6 @@ var typists = map[string]string{
 	"probe.md: mkdir /srv/who":             "cmd/buoy/testdata/e2e/probe.txtar",
 	"probe.md: export DO_TOKEN":            "cmd/buoy/testdata/e2e/probe.txtar",
 	"probe.md: export HCLOUD_TOKEN":        "cmd/buoy/testdata/e2e/probe.txtar",
-	"security.md: umask 077":               "cmd/buoy/testdata/full/pki.txtar",
 }
 
 var shellBlock = regexp.MustCompile("(?m)^ *```sh\n *(.*)$")

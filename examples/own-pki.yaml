@@ -1,5 +1,5 @@
 # Members that identify each other by certificates from your own CA, instead of the secret.
-# Every key is explained in buoy.yaml, and how to make the files in docs/security.md.
+# Every key is explained in buoy.yaml, and how to make the files in README.md.
 
 cluster: web
 timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members

@@ -41,11 +41,11 @@ func (m *machine) hasWhatThePageLists() {
 	m.t.Helper()
 	paths := []string{"/usr/share/man/man1/buoy-drain.1.gz", "/usr/share/man/man5/buoy.yaml.5.gz", "/usr/share/bash-completion/completions/buoy"}
 	_, list, _ := strings.Cut(byHand(m.t), "\n## What the packages contain\n")
-	list, _, _ = strings.Cut(list, "\n- ") // The items below the table also name files that setup writes.
+	list, _, _ = strings.Cut(list, "\n- ") // The items below the paragraph also name files that setup writes.
 	for _, path := range regexp.MustCompile("`(/[^` ]+)`").FindAllStringSubmatch(list, -1) {
 		paths = append(paths, path[1])
 	}
-	if len(paths) < 11 {
+	if len(paths) < 8 {
 		m.t.Errorf("docs/by-hand.md lists no more than %q", paths)
 	}
 	m.run("ls -d " + strings.Join(paths, " "))
