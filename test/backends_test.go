@@ -154,10 +154,26 @@ func TestE2EBackendsOneTrial(t *testing.T) {
 	s.wantMove("the crawler comes", expectedMove{"lb1", "lb2", "could not serve backend app"}, func() { s.visit("app?crawl") })
 	s.wantNoMove("it follows the address", "lb2", func() {
 		s.awaitHealth(view.HealthDegraded, "came back after the last move, so buoy waits 10m0s")
-		s.w.Node("lb2").KillDaemon() // the next leader must know, too
-		s.must(s.w.Node("lb2").StartDaemon(t.Context()))
+		s.crashDaemonDuringPause("lb2") // the next leader must know, too
 		s.awaitHealth(view.HealthDegraded, "came back after the last move, so buoy waits 10m0s")
 	})
+}
+
+// crashDaemonDuringPause kills the daemon of holder, starts it, and waits until it leads again. Moves are paused meanwhile, because
+// a daemon that starts slowly on a busy machine would lose the address.
+func (s *sites) crashDaemonDuringPause(holder string) {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), stepTimeout)
+	defer cancel()
+	node := s.w.Node(holder)
+	_, err := node.Buoy(ctx, "pause")
+	s.must(err)
+	node.KillDaemon()
+	s.must(node.StartDaemon(ctx))
+	s.must(s.awaitLeader(ctx, holder))
+	s.must(s.awaitVerifications(ctx, holder, holder, 1))
+	_, err = node.Buoy(ctx, "resume")
+	s.must(err)
 }
 
 // TestE2EBackendsDeadWithWeight: a dead HAProxy loses the address, although its check has only a small weight.
