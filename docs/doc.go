@@ -29,6 +29,6 @@
 //
 // A block of language text is copied from machines that `buoy setup` has installed, for faults that a sandbox cannot have.
 //
-// A block of language sh is for machines that are not at hand here. TestEveryCommandIsTyped keeps
-// the list of who types them.
+// A block of language sh is for machines that are not at hand here. The tests in test/systemd and the
+// scripts in cmd/buoy/testdata type those.
 package docs

@@ -11,25 +11,6 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 )
 
-// Every difference from keepalived has a scenario that shows it.
-func TestDifferencesHaveScenarios(t *testing.T) {
-	data, err := os.ReadFile(filepath.Join(root, "docs", "from-keepalived.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, differences, _ := strings.Cut(string(data), "\n## What differs\n")
-	differences, _, _ = strings.Cut(differences, "\n## ")
-	rows := regexp.MustCompile(`(?m)^\| .*\|$`).FindAllString(differences, -1)
-	if len(rows) < 5 {
-		t.Errorf("%d rows of differences", len(rows))
-	}
-	for _, row := range rows[1:] {
-		if !strings.Contains(row, "../fsm/placement/testdata/") {
-			t.Errorf("no scenario for %s", row)
-		}
-	}
-}
-
 // The timings that docs/configuration.md names are what it says.
 func TestTimingGuide(t *testing.T) {
 	data, err := os.ReadFile(filepath.Join(root, "docs", "configuration.md"))

@@ -1,3 +1,4 @@
+// Package style checks that no test can leave processes behind.
 package style
 
 import (
@@ -5,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -47,4 +49,9 @@ func TestProcessesHaveAReaper(t *testing.T) {
 	if err != nil || checked == 0 {
 		t.Errorf("checked %d packages: %v", checked, err)
 	}
+}
+
+// isOutsideSource reports whether a folder of this name has data of tests or of tools, or what was built.
+func isOutsideSource(name string) bool {
+	return strings.HasPrefix(name, ".") || name == "testdata" || name == "bin" || name == "dist"
 }
