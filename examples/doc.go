@@ -1,5 +1,4 @@
-// Package examples holds configurations to start from. Its tests load every file here with the program that it is meant
-// for, so that none of them can go stale.
+// Package examples holds configurations to start from, and embeds the one that setup installs. Its tests are in test/examples.
 package examples
 
 import _ "embed"

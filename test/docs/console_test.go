@@ -100,7 +100,7 @@ func (p *step) play(ctx context.Context, s *site) (err error) {
 		p.wrong = true
 		return nil
 	}
-	return fmt.Errorf("%s$ %s\nprints\n%s\nand the page shows\n%s\nIf what it prints is right: go test -tags full ./docs -run TestE2EConsole -update", p.node, p.command, p.got, p.want)
+	return fmt.Errorf("%s$ %s\nprints\n%s\nand the page shows\n%s\nIf what it prints is right: go test -tags full ./test/docs -run TestE2EConsole -update", p.node, p.command, p.got, p.want)
 }
 
 // varying is what differs from run to run.

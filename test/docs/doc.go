@@ -1,4 +1,4 @@
-// Package docs holds the guides. It has no code: its tests type what the pages have you type, and
+// Package docs tests the manual in the folder docs. The tests type what the pages have you type, and
 // compare what comes of it with what they show, so that none can go stale.
 //
 // A block of language console holds what is typed and what that prints:
@@ -23,7 +23,7 @@
 // Of an output everything counts but times, durations, Raft's terms and the width of columns. A
 // command that only looks is repeated until it shows what the page does. After a change,
 //
-//	go test -tags full ./docs -run TestE2EConsole -update
+//	go test -tags full ./test/docs -run TestE2EConsole -update
 //
 // writes what is printed now into the pages: read the diff.
 //
