@@ -3,10 +3,13 @@ package cluster
 import (
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestAHungLoopIsNotAlive: the service manager must notice it although raft and the rest of the process continue.
 func TestAHungLoopIsNotAlive(t *testing.T) {
+	testutil.SlowWithRace(t)
 	withThreeNodes(t, func(t *testing.T, w *world) {
 		n := w.nodes["lb2"].Node
 		time.Sleep(2 * maxStepAge)

@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestBridge: while the bridge serves the clients of a holder whose HAProxy has failed, the address stays for MoveAfter.
 func TestBridge(t *testing.T) {
+	testutil.SlowWithRace(t)
 	const moveAfter = 5 * time.Second
 	on := &fsm.Bridge{Ready: true, Serving: true, Target: "lb2", Connections: 214}
 	for name, tc := range map[string]struct {

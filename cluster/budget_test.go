@@ -1,5 +1,3 @@
-//go:build full
-
 package cluster_test
 
 import (
@@ -14,11 +12,13 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestSimSteadyHourCostsLittle: three nodes share a token, and nothing happens for an hour. The leader checks every 30
 // s (120 requests) and every node tests itself every 5 min (36).
 func TestSimSteadyHourCostsLittle(t *testing.T) {
+	testutil.VerySlow(t)
 	for name, ips := range map[string][]netip.Addr{"IPv4": {ip4}, "both families": {ip4, ip6}} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -1,11 +1,11 @@
-//go:build full
-
 package cluster
 
 import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // repaired moves the address away from lb1, and returns how long it took to come back.
@@ -20,6 +20,7 @@ func (w *world) repaired(to string, within time.Duration) time.Duration {
 // TestSimDriftIsRepaired: within 5 s if the machines have hints that are a second late, otherwise with the next check,
 // within 36 s. The moves come at all phases of the ticks, and long after the checks that follow a claim.
 func TestSimDriftIsRepaired(t *testing.T) {
+	testutil.VerySlow(t)
 	for name, tc := range map[string]struct {
 		hints bool
 		limit time.Duration
@@ -65,6 +66,7 @@ func TestSimDriftIsRepaired(t *testing.T) {
 
 // TestSimHintOfAnother: the hint of another member suffices if the leader has none.
 func TestSimHintOfAnother(t *testing.T) {
+	testutil.VerySlow(t)
 	withThreeNodesInCustomWorld(t, enableHints, func(t *testing.T, w *world) {
 		w.cloud.failHints("lb1", errors.New("no metadata service"))
 		for range 5 {
@@ -80,6 +82,7 @@ func TestSimHintOfAnother(t *testing.T) {
 
 // TestSimHintsAtRest: hints cause no additional requests, neither at rest nor after a claim.
 func TestSimHintsAtRest(t *testing.T) {
+	testutil.VerySlow(t)
 	looks := func(hints bool) (n int) {
 		prepare := func(w *world) {
 			if hints {
@@ -103,6 +106,7 @@ func TestSimHintsAtRest(t *testing.T) {
 
 // TestSimHintsThatAreWrong: they cause a check every ten seconds, and no write.
 func TestSimHintsThatAreWrong(t *testing.T) {
+	testutil.VerySlow(t)
 	withThreeNodesInCustomWorld(t, enableHints, func(t *testing.T, w *world) {
 		time.Sleep(time.Minute)
 		w.cloud.giveHints(time.Hour)      // as if no machine had it
@@ -119,6 +123,7 @@ func TestSimHintsThatAreWrong(t *testing.T) {
 
 // TestSimHintThatHangs: it is cancelled, and there is never more than one.
 func TestSimHintThatHangs(t *testing.T) {
+	testutil.VerySlow(t)
 	withThreeNodesInCustomWorld(t, enableHints, func(t *testing.T, w *world) {
 		time.Sleep(time.Minute)
 		w.cloud.hintHangs.Store(true)
@@ -145,6 +150,7 @@ func TestSimHintThatHangs(t *testing.T) {
 // TestSimHintsRespectACloudThatAsksForAPause: the hints say that the address is gone, but the token has no requests
 // left.
 func TestSimHintsRespectACloudThatAsksForAPause(t *testing.T) {
+	testutil.VerySlow(t)
 	withThreeNodesInCustomWorld(t, enableHints, func(t *testing.T, w *world) {
 		time.Sleep(time.Minute)
 		for name := range w.nodes {

@@ -1,16 +1,18 @@
-//go:build full
-
 package cluster
 
 import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestMoveIsInTheHistoryOnce: also if the leader dies while it writes the move to the log, whichever of its writes is the
 // last one.
 func TestMoveIsInTheHistoryOnce(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	for n, died := 1, true; died; n++ {
 		t.Run(fmt.Sprint("after write ", n), func(t *testing.T) {
 			withThreeCustomNodes(t, setRestartGrace, func(t *testing.T, w *world) {

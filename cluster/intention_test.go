@@ -1,5 +1,3 @@
-//go:build full
-
 package cluster
 
 import (
@@ -9,10 +7,13 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestOrdersDoNotOutliveTheirReason: an order that the cloud has not accepted is dropped when its reason is gone.
 func TestOrdersDoNotOutliveTheirReason(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	for name, happens := range map[string]func(w *world){
 		"HAProxy is down for a moment while the API fails": func(w *world) {
 			w.cloud.failAddress(testIP, errShared)
@@ -67,6 +68,8 @@ func TestOrdersDoNotOutliveTheirReason(t *testing.T) {
 // TestOrderWithoutAnAnswer: the cloud has carried it out, at once or later, and HAProxy on lb1 is well again meanwhile.
 // lb1 does not preempt, so lb2 keeps the address, and the history has one move with its true reason.
 func TestOrderWithoutAnAnswer(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	for name, late := range map[string]time.Duration{"at once": 0, "later": 8 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			withThreeNodesInCustomWorld(t, func(w *world) {}, func(t *testing.T, w *world) {
@@ -96,6 +99,8 @@ func TestOrderWithoutAnAnswer(t *testing.T) {
 
 // TestTransferStaysInForce: across a pause, a new leader and a restart of all daemons, until its target is unfit.
 func TestTransferStaysInForce(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	for name, fails := range map[string]bool{"the target is fit": false, "the target fails": true} {
 		t.Run(name, func(t *testing.T) {
 			withThreeNodes(t, func(t *testing.T, w *world) {
@@ -132,6 +137,8 @@ func TestTransferStaysInForce(t *testing.T) {
 
 // TestTransferToTheHolderThatIsLosing: the address is on its way from lb1 to lb2 when an operator asks for lb1.
 func TestTransferToTheHolderThatIsLosing(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	for name, local := range map[string]bool{"any leader can move it": false, "only the target can move it": true} {
 		t.Run(name, func(t *testing.T) {
 			withThreeNodesInCustomWorld(t, func(w *world) { w.local = local }, func(t *testing.T, w *world) {

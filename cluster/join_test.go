@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestJoiningNodeAcceptsALeaderThatItDoesNotKnowYet: the start of the log names only the first member. If a later member takes over
@@ -31,6 +33,7 @@ func TestJoiningNodeAcceptsALeaderThatItDoesNotKnowYet(t *testing.T) {
 
 // TestJoinContinuesAtTheNextLeader: the time for which the first leader has waited for the new node is not time without a leader.
 func TestJoinContinuesAtTheNextLeader(t *testing.T) {
+	testutil.SlowWithRace(t)
 	withThreeNodes(t, func(t *testing.T, w *world) {
 		lb1, lb4 := w.nodes["lb1"], w.addNode("lb4", 10, nil)
 		resume := lb4.disk.hang()

@@ -1,5 +1,3 @@
-//go:build full
-
 package cluster_test
 
 import (
@@ -15,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 const (
@@ -27,6 +26,7 @@ const (
 // TestSimLateClaimOfAFormerLeaderIsUndone: lb1 stops while its request is delayed by the network or the cloud. The
 // request arrives up to 60 s later, after lb2's own. lb2 must find that and undo it within the bound.
 func TestSimLateClaimOfAFormerLeaderIsUndone(t *testing.T) {
+	testutil.VerySlow(t)
 	var mu sync.Mutex
 	var undone int
 	var worst time.Duration

@@ -8,10 +8,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestNewLeaderActsAfterALateHeartbeat: the former leader's last heartbeat is handled so slowly that its receiver leads by then.
 func TestNewLeaderActsAfterALateHeartbeat(t *testing.T) {
+	testutil.SlowWithRace(t)
 	play := func(t *testing.T, w *world, next *testNode) {
 		w.probeDelay.Store(int64(3 * time.Millisecond))
 		next.stallsHeartbeats.Store(next.Node)

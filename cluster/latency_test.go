@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 var testWAN = Timing{Heartbeat: time.Second, Election: time.Second, Lease: 500 * time.Millisecond}
@@ -48,6 +50,7 @@ func TestHandOverAtTheLastMoment(t *testing.T) {
 
 // TestSuccessionFromFarAway: the survivors notice that the leader is lost, and do not split the votes.
 func TestSuccessionFromFarAway(t *testing.T) {
+	testutil.SlowWithRace(t)
 	for _, rtt := range []time.Duration{50 * time.Millisecond, 110 * time.Millisecond} {
 		t.Run(rtt.String(), func(t *testing.T) {
 			threeFar(t, rtt, func(t *testing.T, w *world) {
@@ -71,5 +74,18 @@ func TestHolderFromFarAway(t *testing.T) {
 		w.nodes["lb2"].campaign()
 		w.wantNoWritesFor(10 * time.Second)
 		w.awaitSettledOn("lb1", time.Second)
+	})
+}
+
+// TestALeaderFarAwayKeepsLeading: nothing has failed, and round trips take as long as timing: wan allows.
+func TestALeaderFarAwayKeepsLeading(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
+	threeFar(t, 250*time.Millisecond, func(t *testing.T, w *world) {
+		term := w.nodes["lb1"].replica.Raft.CurrentTerm()
+		w.wantNoWritesFor(5 * time.Minute)
+		if now := w.nodes["lb1"].replica.Raft.CurrentTerm(); now != term {
+			t.Errorf("term %d, then %d", term, now)
+		}
 	})
 }

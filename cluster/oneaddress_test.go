@@ -1,5 +1,3 @@
-//go:build full
-
 package cluster_test
 
 import (
@@ -9,12 +7,14 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestSimOneAddressPerDroplet: if DigitalOcean allows a droplet only one reserved address, whatever its family, the
 // second address gets a balancer of its own, and both stay. Which one is lb1's depends on which order the cloud accepts
 // first.
 func TestSimOneAddressPerDroplet(t *testing.T) {
+	testutil.VerySlow(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		s, err := newTestCluster(dir, 2, []netip.Addr{ip4, ip6}, func(c *dotest.Server) {

@@ -1,5 +1,3 @@
-//go:build full
-
 package cluster_test
 
 import (
@@ -10,6 +8,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // outdatedCluster runs test with a cluster of three that has been at rest for two minutes, lb1 with the address, and an
@@ -83,6 +82,7 @@ func lags(t *testing.T, ips []netip.Addr, test func(t *testing.T, ip netip.Addr,
 
 // TestSimOutdatedHolderCausesNoOrder: there and back with one order each, whatever the API shows after the action.
 func TestSimOutdatedHolderCausesNoOrder(t *testing.T) {
+	testutil.VerySlow(t)
 	lags(t, []netip.Addr{ip4, ip6}, func(t *testing.T, ip netip.Addr, lag func() time.Duration) {
 		outdatedCluster(t, ip, lag, func(t *testing.T, s *testCluster) {
 			if n := len(s.cloud.Writes(s.start)); n != 1 {
@@ -97,6 +97,7 @@ func TestSimOutdatedHolderCausesNoOrder(t *testing.T) {
 
 // TestSimOutdatedHolderAndANewLeader: the leader stops when its order has been accepted, or when the move is confirmed.
 func TestSimOutdatedHolderAndANewLeader(t *testing.T) {
+	testutil.VerySlow(t)
 	lags(t, []netip.Addr{ip4}, func(t *testing.T, ip netip.Addr, lag func() time.Duration) {
 		for name, delay := range map[string]time.Duration{"accepted": time.Second, "completed": 3 * time.Second, "perhaps confirmed": 6 * time.Second} {
 			t.Run(name, func(t *testing.T) {
@@ -116,6 +117,7 @@ func TestSimOutdatedHolderAndANewLeader(t *testing.T) {
 // TestSimOutdatedHolderAfterALostAnswer: the order is carried out, but the answer to it is lost, or the leader stops
 // before. The next order is refused, because the address has moved already. That is nobody's fault.
 func TestSimOutdatedHolderAfterALostAnswer(t *testing.T) {
+	testutil.VerySlow(t)
 	for _, stops := range []bool{false, true} {
 		outdatedCluster(t, ip4, dotest.Fixed(15*time.Second), func(t *testing.T, s *testCluster) {
 			lb1, lb2 := s.members[0], s.members[1]
@@ -140,6 +142,7 @@ func TestSimOutdatedHolderAfterALostAnswer(t *testing.T) {
 
 // TestSimOutdatedHolderIfTheActionFails: also after a change of leader, the address is ordered again at once.
 func TestSimOutdatedHolderIfTheActionFails(t *testing.T) {
+	testutil.VerySlow(t)
 	for _, stops := range []bool{false, true} {
 		for _, ip := range []netip.Addr{ip4, ip6} {
 			outdatedCluster(t, ip, dotest.Fixed(0), func(t *testing.T, s *testCluster) {
@@ -161,6 +164,7 @@ func TestSimOutdatedHolderIfTheActionFails(t *testing.T) {
 
 // TestOutdatedHolderAndAThirdMachine: the wait ends at once if the address is at neither of the two.
 func TestOutdatedHolderAndAThirdMachine(t *testing.T) {
+	testutil.Slow(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		s, err := newTestCluster(dir, 2, []netip.Addr{ip4}, func(*dotest.Server) {})
@@ -185,6 +189,8 @@ func TestOutdatedHolderAndAThirdMachine(t *testing.T) {
 // TestOutdatedHolderThatBecomesTheTarget: lb2 fails before the API shows the address there. It names lb1, to which the
 // address has to go back: that is no reason to leave it at lb2.
 func TestOutdatedHolderThatBecomesTheTarget(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	outdatedCluster(t, ip4, dotest.Fixed(15*time.Second), func(t *testing.T, s *testCluster) {
 		lb1, lb2, lb3 := s.members[0], s.members[1], s.members[2]
 		lb3.health(false)
@@ -209,6 +215,8 @@ func TestOutdatedHolderThatBecomesTheTarget(t *testing.T) {
 // TestOutdatedHolderAndALeaderThatOnlyChecks: in a pause the leader writes nothing. It must not take an earlier holder
 // for a change by somebody else.
 func TestOutdatedHolderAndALeaderThatOnlyChecks(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	outdatedCluster(t, ip4, dotest.Between(0, 15*time.Second), func(t *testing.T, s *testCluster) {
 		lb1, lb2 := s.members[0], s.members[1]
 		lb1.health(false)

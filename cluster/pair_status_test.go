@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // wantHealth expects this health in the node's own view, and a problem or a voters line that contains text.
@@ -64,6 +66,7 @@ func TestOperatorMovesTheAddressFromASilentHolder(t *testing.T) {
 }
 
 func TestHolderThatKeepsTheVoteIsAWarning(t *testing.T) {
+	testutil.SlowWithRace(t)
 	withPair(t, func(_ *testing.T, w *world, _ *pairSite) {
 		w.nodes["lb2"].stopDaemon()
 		time.Sleep(time.Minute)
@@ -84,5 +87,45 @@ func TestStatusSaysWhyTheKeyHasNoEffect(t *testing.T) {
 		w.must(w.addNode("lb3", 50, nil).Members.Join(t.Context(), w.nodes["lb1"].member.Address, false, ignoreProgress))
 		time.Sleep(5 * time.Second)
 		w.wantHealth("lb1", view.HealthOK, "no effect, because the cluster has 3 members")
+	})
+}
+
+func TestPairIsHealthyWhileTheVotePasses(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
+	withPair(t, func(t *testing.T, w *world, _ *pairSite) {
+		w.wantHealth("lb1", view.HealthOK, "lb2 has the vote, because lb1 has the address")
+		for i := range 12 {
+			holder, voter := "lb2", "lb1"
+			if i%2 == 1 {
+				holder, voter = voter, holder
+			}
+			w.nodes[holder].SetPolicy(Policy{Priority: 200 + i, Preempt: true, Ports: []uint16{80}, Pair: true})
+			w.wantNoFindingsFor(700 * time.Millisecond)
+			w.awaitPair(holder, voter, 0)
+		}
+		for name, n := range w.nodes {
+			if lines := n.events.take(); slices.ContainsFunc(lines, func(l string) bool { return strings.Contains(l, " began ") }) {
+				t.Errorf("%s reported %q", name, lines)
+			}
+		}
+	})
+}
+
+func TestHolderAlertsWhenTheStandbyIsLost(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
+	withPair(t, func(t *testing.T, w *world, s *pairSite) {
+		s.loseMachine("lb2")
+		time.Sleep(time.Minute)
+		w.wantEvents("lb1", "unreachable began lb2 lb2 does not answer. No member could take over from lb1")
+		w.wantHealth("lb1", view.HealthWarning, "lb2 has the vote, and does not answer")
+		if !w.nodes["lb1"].Status().Master() {
+			t.Error("/master fails on the holder")
+		}
+		s.startMachine("lb2")
+		time.Sleep(10 * time.Second)
+		w.wantEvents("lb1", "unreachable over lb2 …")
+		w.wantNoFindingsFor(tickInterval)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // pinOf returns the pin of ip as the status shows it.
@@ -24,6 +25,7 @@ func (w *world) pinOf(ip netip.Addr) *view.Pin {
 // TestPinIsShownAndEnds: a transfer pins the address. The status names the transfer that ends this, after which the
 // priorities count again.
 func TestPinIsShownAndEnds(t *testing.T) {
+	testutil.SlowWithRace(t)
 	withThreeNodes(t, func(t *testing.T, w *world) {
 		transfer := func(to string) {
 			t.Helper()
@@ -51,6 +53,7 @@ func TestPinIsShownAndEnds(t *testing.T) {
 
 // TestPinOfOneAddressEnds: the same for one of several addresses that are spread.
 func TestPinOfOneAddressEnds(t *testing.T) {
+	testutil.SlowWithRace(t)
 	spread(t, func(t *testing.T, w *world) {
 		w.awaitHolders("lb1", "lb2")
 		for _, step := range []struct{ to, first, second string }{{"lb2", "lb2", "lb2"}, {"lb1", "lb1", "lb2"}} {
@@ -73,6 +76,7 @@ func TestPinOfOneAddressEnds(t *testing.T) {
 
 // TestSwitchedOffInAClusterOfThree: it still votes, and is shown as switched off.
 func TestSwitchedOffInAClusterOfThree(t *testing.T) {
+	testutil.SlowWithRace(t)
 	for _, off := range []string{"lb3", "lb1"} { // lb1 leads
 		withThreeNodes(t, func(t *testing.T, w *world) {
 			w.nodes[off].stopDaemon()

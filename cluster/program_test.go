@@ -1,5 +1,3 @@
-//go:build full
-
 package cluster
 
 import (
@@ -11,6 +9,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 var _ interface {
@@ -44,6 +43,8 @@ func (w *world) ledByHolder(name string) {
 
 // TestAddressIsNotClaimedAgainWithoutAReason: a new leader cannot ask who has the address, and trusts the log.
 func TestAddressIsNotClaimedAgainWithoutAReason(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	for name, happens := range map[string]func(w *world){
 		"another leader for a moment": func(w *world) { w.nodes["lb2"].campaign() },
 		"a fault that ends before lb2 leads": func(w *world) {
@@ -78,6 +79,8 @@ func TestAddressIsNotClaimedAgainWithoutAReason(t *testing.T) {
 
 // TestAddressIsClaimedAgainWithItsReason: the log cannot show that lb1 still has the address.
 func TestAddressIsClaimedAgainWithItsReason(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	for name, happens := range map[string]func(w *world){
 		"lb2 has taken it, and died without an answer": func(w *world) {
 			w.cloud.mu.Lock()
@@ -122,6 +125,8 @@ func TestAddressIsClaimedAgainWithItsReason(t *testing.T) {
 // TestNewClusterFindsItsHolder: the members join before the first read has ended. Whichever of them has the address keeps it, and
 // they do not pass the leadership around meanwhile.
 func TestNewClusterFindsItsHolder(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	names := []string{"lb1", "lb2", "lb3"}
 	for _, holder := range names {
 		t.Run(holder, func(t *testing.T) {
@@ -145,6 +150,7 @@ func TestNewClusterFindsItsHolder(t *testing.T) {
 // TestLateHeartbeatDoesNotReviveACrashedHolder: the last heartbeat of lb1 is handled when lb2 leads already. If lb2 took that for a
 // sign of life, it would ask lb1 to take over, and move the address when that fails.
 func TestLateHeartbeatDoesNotReviveACrashedHolder(t *testing.T) {
+	testutil.Slow(t)
 	threeWithPrograms(t, func(t *testing.T, w *world) {
 		lb1, lb2 := w.nodes["lb1"], w.nodes["lb2"]
 		heartbeat := &raft.AppendEntriesRequest{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 func (w *world) countDrifts() (drifts int) {
@@ -20,6 +21,7 @@ func (w *world) countDrifts() (drifts int) {
 
 // TestLapsedAddressIsClaimedAtOnce varies the time between the lapses, so that some meet a verification that is under way.
 func TestLapsedAddressIsClaimedAtOnce(t *testing.T) {
+	testutil.SlowWithRace(t)
 	threeOnASegment(t, func(t *testing.T, w *world) {
 		for i := range 10 {
 			time.Sleep(1500*time.Millisecond + time.Duration(i)*50*time.Millisecond)
@@ -58,6 +60,7 @@ func TestLapseDuringAPauseIsReportedAndNotClaimed(t *testing.T) {
 
 // TestRepeatedUnassigningIsReported has a provider that is local too, as command is, and reports no lapses.
 func TestRepeatedUnassigningIsReported(t *testing.T) {
+	testutil.SlowWithRace(t)
 	threeLocal(t, func(t *testing.T, w *world) {
 		for range maxImmediateRepairs + 1 {
 			w.cloud.moveByHand("")
@@ -81,6 +84,7 @@ func (w *world) watchKeepalived() {
 
 // TestResumeTakesOverFromKeepalived: the claim must come before keepalived stops, so it does not wait for a verification.
 func TestResumeTakesOverFromKeepalived(t *testing.T) {
+	testutil.SlowWithRace(t)
 	threeOnASegment(t, func(t *testing.T, w *world) {
 		w.watchKeepalived()
 		if a := w.leader().Status().Addresses[0]; a.Holder != "lb1" || !a.HeldByKeepalived || w.segment.server(testIP) != "" {
@@ -101,6 +105,7 @@ func TestResumeTakesOverFromKeepalived(t *testing.T) {
 }
 
 func TestPausedClusterFollowsKeepalived(t *testing.T) {
+	testutil.SlowWithRace(t)
 	threeOnASegment(t, func(t *testing.T, w *world) {
 		w.watchKeepalived()
 		for _, master := range []string{"lb2", "lb1", "", "lb1", "lb3", "lb2"} {

@@ -11,8 +11,10 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/cluster/outside"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 const (
@@ -187,6 +189,7 @@ func staysWithout(t *testing.T, w *world, d time.Duration, codes ...view.Code) {
 
 // TestTargetIsNotBlamedForALostConnection: the leader's requests get no connection for a moment, and its self-test then passes.
 func TestTargetIsNotBlamedForALostConnection(t *testing.T) {
+	testutil.SlowWithRace(t)
 	withThreeNodes(t, func(t *testing.T, w *world) {
 		w.cloud.mu.Lock()
 		w.cloud.testTime = 600 * time.Millisecond
@@ -199,6 +202,64 @@ func TestTargetIsNotBlamedForALostConnection(t *testing.T) {
 		w.wantNoWritesFor(10 * time.Second)
 		if refusals := w.leader().replica.State().Refusals; len(refusals) > 0 {
 			t.Errorf("refusals: %+v", refusals)
+		}
+	})
+}
+
+// TestCutOffHolderWithoutAPublicAddressDoesNotPreempt: lb1 has the highest priority, and cannot be probed after the move.
+// The clients inside the private network still reach it, and the API is a VPC endpoint.
+func TestCutOffHolderWithoutAPublicAddressDoesNotPreempt(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
+	threeInReplacingCloud(t, netip.MustParseAddrPort("10.17.0.200:443"), func(t *testing.T, w *world, c *replacingCloud) {
+		c.setShut("lb1", true)
+		w.awaitSettledOn("lb2", onQuietSite)
+		w.wantNoWritesFor(40 * time.Second)
+		if s := w.leader().Status(); s.LastMove().Code != fsm.ReasonCutOff || !hasProblem(s, view.PubliclyUnreachable) || hasProblem(s, view.ClientsCutOff) {
+			t.Errorf("last move %+v, problems %+v", s.LastMove(), s.Problems)
+		}
+		c.setShut("lb1", false)
+		w.awaitSettledOn("lb1", 90*time.Second)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.apiProbes > 0 {
+			t.Errorf("the endpoint got %d probes", c.apiProbes)
+		}
+	})
+}
+
+func TestChangingPublicAddressesCauseNoSecondMove(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
+	threeInReplacingCloud(t, testAPI, func(t *testing.T, w *world, _ *replacingCloud) {
+		before := len(w.cloud.writes())
+		w.nodes["lb1"].failHAProxyCheck()
+		w.awaitSettledOn("lb2", 5*time.Second)
+		staysWithout(t, w, 30*time.Second, view.ClientsCutOff, view.PubliclyUnreachable, view.ConnectionsLost)
+		w.nodes["lb1"].passHAProxyCheck()
+		w.awaitSettledOn("lb1", 15*time.Second)
+		staysWithout(t, w, 30*time.Second, view.ClientsCutOff, view.PubliclyUnreachable, view.ConnectionsLost)
+		if writes := w.cloud.writes()[before:]; len(writes) != 2 {
+			t.Errorf("writes: %+v", writes)
+		}
+		if working := w.leader().Status().Addresses[0].WorkingProbes; len(working) != 3 {
+			t.Errorf("the probes that work: %v", working)
+		}
+	})
+}
+
+// TestTargetThatIsNoLongerProbedStaysTheTarget: the cloud is slow, so the probes of lb2 end before the order is accepted.
+func TestTargetThatIsNoLongerProbedStaysTheTarget(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
+	threeInReplacingCloud(t, testAPI, func(t *testing.T, w *world, c *replacingCloud) {
+		before := len(w.cloud.writes())
+		w.cloud.setLatency(4 * time.Second)
+		c.setShut("lb1", true)
+		w.awaitSettledOn("lb2", onQuietSite+5*time.Second)
+		w.wantNoWritesFor(20 * time.Second)
+		if writes := w.cloud.writes()[before:]; len(writes) != 1 {
+			t.Errorf("writes: %+v", writes)
 		}
 	})
 }

@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestReturning: while systemd is starting the HAProxy of a holder again, the address stays for fsm.ReturnTime.
 func TestReturning(t *testing.T) {
+	testutil.SlowWithRace(t)
 	const later = 500 * time.Millisecond
 	for name, tc := range map[string]struct {
 		then             func(n *testNode) // later

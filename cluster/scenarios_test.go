@@ -1,5 +1,3 @@
-//go:build full
-
 package cluster_test
 
 import (
@@ -20,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 const (
@@ -220,6 +219,7 @@ func (s *testCluster) tooManyClaims(since time.Time) error {
 // TestSimRandomFaultSchedules: whatever the API does, afterwards the address is at the leader, and no confirmation was
 // wrong.
 func TestSimRandomFaultSchedules(t *testing.T) {
+	testutil.Slow(t)
 	n := scenarios
 	if sim, err := strconv.Atoi(os.Getenv("BUOY_SIM")); err == nil {
 		n = max(sim, lanes)

@@ -1,5 +1,3 @@
-//go:build full
-
 package cluster_test
 
 import (
@@ -12,10 +10,13 @@ import (
 	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestFailoverWithASlowAPI: every answer takes seconds, and the first write of the failover gets a 502.
 func TestFailoverWithASlowAPI(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	for _, ip := range []netip.Addr{ip4, ip6} {
 		for _, delay := range []time.Duration{2200 * time.Millisecond, 7 * time.Second} {
 			t.Run(ip.String()+", "+delay.String(), func(t *testing.T) {

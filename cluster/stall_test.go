@@ -3,10 +3,13 @@ package cluster
 import (
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestShortStallCostsNoElection: the leader of a busy machine sends no heartbeat for 100 ms now and then. It keeps its term.
 func TestShortStallCostsNoElection(t *testing.T) {
+	testutil.SlowWithRace(t)
 	withThreeNodes(t, func(t *testing.T, w *world) {
 		lb1 := w.nodes["lb1"]
 		term := lb1.replica.Raft.CurrentTerm()

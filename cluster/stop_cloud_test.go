@@ -8,11 +8,13 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestStopWhileTheAddressArrives: the cloud has moved the address to lb1, and no leader has confirmed that yet. The
 // daemon of lb1 does not end before the address has left again.
 func TestStopWhileTheAddressArrives(t *testing.T) {
+	testutil.SlowWithRace(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		s, err := newTestCluster(dir, 3, []netip.Addr{ip4}, func(c *dotest.Server) { c.SetLatency(dotest.Fixed(5 * time.Second)) })

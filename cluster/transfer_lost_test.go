@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestTransferThatLosesItsLeader: the next leader may commit the entry. So only a transfer that names its target may be repeated.
 func TestTransferThatLosesItsLeader(t *testing.T) {
+	testutil.SlowWithRace(t)
 	for target, mayRepeat := range map[string]bool{"lb2": true, "": false} {
 		withThreeNodes(t, func(t *testing.T, w *world) {
 			w.setIsolated("lb1", true)

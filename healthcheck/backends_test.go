@@ -1,5 +1,3 @@
-//go:build full
-
 package healthcheck
 
 import (
@@ -59,6 +57,7 @@ func (h *haproxy) askFor(backends ...string) (stop func()) {
 
 // TestRealBackends asks a real HAProxy about all kinds of servers.
 func TestRealBackends(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	broken, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections, and answers nothing
 	if err != nil {
@@ -115,6 +114,7 @@ backend broken
 
 // TestClientsPorts: a port counts as closed only if HAProxy listens there at none of its addresses.
 func TestClientsPorts(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	h := startHAProxy(t, "frontend www\nfrontend second\n  bind OTHER\n  default_backend app", "-db")
 	www, second := netip.MustParseAddrPort(h.www), netip.MustParseAddrPort(h.other)
@@ -131,6 +131,7 @@ func TestClientsPorts(t *testing.T) {
 
 // TestTooManyBackends: beyond the limit the check warns, and moves nothing.
 func TestTooManyBackends(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	h := startHAProxy(t, "", "-db")
 	o := h.observe()
@@ -147,6 +148,7 @@ func TestTooManyBackends(t *testing.T) {
 
 // TestMonitorRule: clients do not get errors only because the monitor URL answers 503.
 func TestMonitorRule(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	for name, test := range map[string]struct {
 		rule    string

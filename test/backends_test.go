@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -21,6 +19,7 @@ import (
 
 // TestE2EBackendsMove: the address moves if clients miss something on the holder that a standby serves.
 func TestE2EBackendsMove(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	s := newSites(t, []int{110, 105, 100}, "")
 	s.reload("lb1", `server s1 127.0.0.1:1 check`, "server s1 SPARE check") // only the standbys miss the unused backend
@@ -70,6 +69,7 @@ func (s *sites) awaitSteadyAnswers(holder string) {
 
 // TestE2EBackendsStay: what operators do on purpose, and what all balancers share, moves nothing.
 func TestE2EBackendsStay(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	s := newSites(t, []int{100, 100, 100}, "")
 	s.step("form a cluster", 2*stepTimeout, formCluster, "lb1")
@@ -121,6 +121,7 @@ func TestE2EBackendsStay(t *testing.T) {
 
 // TestE2EBackendsDownForAll: a standby that has not noticed yet, or no longer says so, does not get the address.
 func TestE2EBackendsDownForAll(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	s := newSites(t, []int{100, 100, 100}, "")
 	s.formAndStartClients("app", "api")
@@ -138,6 +139,7 @@ func TestE2EBackendsDownForAll(t *testing.T) {
 
 // TestE2EBackendsOneTrial: a crawler makes `observe` take the server out wherever the address is.
 func TestE2EBackendsOneTrial(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	s := newSites(t, []int{110, 105, 100}, "")
 	for _, n := range s.w.Nodes() {
@@ -178,6 +180,7 @@ func (s *sites) crashDaemonDuringPause(holder string) {
 
 // TestE2EBackendsDeadWithWeight: a dead HAProxy loses the address, although its check has only a small weight.
 func TestE2EBackendsDeadWithWeight(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	s := newSites(t, []int{110, 105, 100}, "")
 	for _, n := range s.w.Nodes() {
@@ -198,6 +201,7 @@ func TestE2EBackendsDeadWithWeight(t *testing.T) {
 
 // TestE2EBackendsOfNewerHAProxy: a dead log server is nothing that clients miss, and an unpublished backend is.
 func TestE2EBackendsOfNewerHAProxy(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	out, _ := exec.Command(sandbox.FindHAProxy(), "-v").Output()
 	var major, minor int
@@ -216,6 +220,7 @@ func TestE2EBackendsOfNewerHAProxy(t *testing.T) {
 
 // TestE2EBackendsBesideThePreviousRelease: a lost site moves the address, whichever release leads.
 func TestE2EBackendsBesideThePreviousRelease(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	older := filepath.Join(t.TempDir(), "buoy")
 	if err := releases.Build(t.Context(), "..", releases.Newest, older); err != nil {
@@ -231,6 +236,7 @@ func TestE2EBackendsBesideThePreviousRelease(t *testing.T) {
 
 // TestE2EOutdatedReleaseIsNamed: a member warns of a release of an earlier generation, and says how to upgrade.
 func TestE2EOutdatedReleaseIsNamed(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	older := filepath.Join(t.TempDir(), "buoy")
 	if err := releases.Build(t.Context(), "..", releases.Outdated, older); err != nil {
@@ -253,6 +259,7 @@ func manyBackends() string {
 
 // TestE2EBackendsLarge: with 20,000 servers and no monitor URL, no HAProxy is in FAULT, and a lost site moves the address.
 func TestE2EBackendsLarge(t *testing.T) {
+	testutil.Slow(t)
 	s := newSites(t, []int{100, 100, 100}, manyBackends())
 	s.useDefaultChecks()
 	for _, n := range s.w.Nodes() {

@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -34,6 +32,7 @@ type conclusions map[string]string
 // TestE2EConsumerScripts runs the small scripts that operators write around --check and --json. A release and this build must lead
 // them to the same conclusions. That finds changes of meaning, which a comparison of JSON keys cannot see.
 func TestE2EConsumerScripts(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // It mostly waits.
 	var all []string
 	for _, release := range releases.Recent {

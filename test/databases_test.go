@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -112,6 +110,7 @@ func (s *sites) usePatroniExample(db1, db2 *database) (primary, replicas string)
 
 // TestE2EAnotherPrimaryMovesNothing: all balancers have the same databases, so no move would help when these swap their roles.
 func TestE2EAnotherPrimaryMovesNothing(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	db1, db2 := startDatabase(t, "db1", "/primary"), startDatabase(t, "db2", "/replica")
 	s := &sites{story: newStory(t, []int{100, 100, 100}, true)}

@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -22,6 +20,7 @@ import (
 // TestE2EDemoKeep types the suggestions of --keep in their order. Neither the steps nor the suggestions may run into a trial
 // or damping.
 func TestE2EDemoKeep(t *testing.T) {
+	testutil.Slow(t)
 	cmd, dir := demoCommand(t, "--keep")
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {

@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -69,6 +67,7 @@ func noProcesses(t *testing.T, dir string) {
 }
 
 func TestE2EDemoRecoversFromEverything(t *testing.T) {
+	testutil.Slow(t)
 	cmd, dir := demoCommand(t)
 	out, err := cmd.Output()
 	text := string(out)
@@ -135,6 +134,7 @@ func plain(text string) string {
 
 // A demo that is ended midway, politely or not, takes its processes with it.
 func TestE2EDemoLeavesNothingRunning(t *testing.T) {
+	testutil.Slow(t)
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGHUP, syscall.SIGKILL} {
 		t.Run(sig.String(), func(t *testing.T) {
 			cmd, dir := demoCommand(t)

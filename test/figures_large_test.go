@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -19,6 +17,7 @@ import (
 // TestFiguresLargeConfiguration measures what 2,000 backends with 20,000 servers cost, and how soon a lost site moves the
 // address. Only the holder's HAProxy has clients, so a standby's shows what buoy costs.
 func TestFiguresLargeConfiguration(t *testing.T) {
+	testutil.Measurement(t)
 	for _, inUse := range []int{1, 200} {
 		t.Run(fmt.Sprint(inUse, " in use"), func(t *testing.T) {
 			s := newSites(t, []int{100, 100, 50}, manyBackends())

@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -65,6 +63,7 @@ func (s *checkedSites) stopAfterCheck(node string, delay time.Duration) time.Tim
 // TestFiguresStoppedServer stops servers in the worst phases of HAProxy's checks: first behind all balancers, which must move
 // nothing, and then behind the holder alone.
 func TestFiguresStoppedServer(t *testing.T) {
+	testutil.Measurement(t)
 	const justAfter, justBefore = 20 * time.Millisecond, 1900 * time.Millisecond
 	for _, standby := range []string{"this build", "the previous release"} {
 		t.Run("lb2 runs "+standby, func(t *testing.T) {
@@ -102,6 +101,7 @@ func TestFiguresStoppedServer(t *testing.T) {
 
 // TestFiguresRepairedApplication: the application fails everywhere for 25 s, and the only visitor gives up before it is repaired.
 func TestFiguresRepairedApplication(t *testing.T) {
+	testutil.Measurement(t)
 	s := newCheckedSites(t)
 	s.step("form a cluster", 2*stepTimeout, formCluster, "lb1")
 	visitFor := func(d time.Duration) {

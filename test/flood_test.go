@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -18,7 +16,7 @@ import (
 )
 
 const (
-	// What the daemon is measured with (`make figures`): 10,000 connections that send 1 GB.
+	// The flood: 10,000 connections that send 1 GB.
 	hostile = 10_000
 	junk    = 100 << 10 // bytes from each
 	// The bar for that is 20 MB more memory and no other leader.
@@ -30,6 +28,7 @@ const (
 // and three times the growth. A machine that is busy with other things may cost a lead by itself:
 // one that is lost counts if each flood costs it.
 func TestE2EFlood(t *testing.T) {
+	testutil.Slow(t)
 	s := &story{T: t, w: newWorld(t, testutil.ReleaseBuoy(t), []int{150, 100, 50}, true)}
 	s.useDefaultChecks()
 	s.step("form a cluster with init and join", 2*stepTimeout, formCluster, "lb1")

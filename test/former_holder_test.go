@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -16,6 +14,7 @@ import (
 // TestE2EFormerHolderKnowsOfTheMove reads the status of the holder without a pause, until the next holder leads. During that election,
 // the metadata service still shows the address at the former holder.
 func TestE2EFormerHolderKnowsOfTheMove(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	s := &story{T: t, w: newWorld(t, testutil.Buoy(t), []int{150, 100, 50}, true)}
 	s.step("form a cluster", 2*stepTimeout, formCluster, "lb1")

@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -15,6 +13,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestE2EKills ends a daemon with kill -9 at a random instant of a change of the members, and orders the
@@ -22,6 +21,7 @@ import (
 // so for good, there must be one cluster, and it must serve. BUOY_KILLS says how many times,
 // BUOY_SEED repeats the choices.
 func TestE2EKills(t *testing.T) {
+	testutil.Slow(t)
 	count, seed := setting(t, "BUOY_KILLS", 5), setting(t, "BUOY_SEED", 1)
 	t.Logf("BUOY_KILLS=%d BUOY_SEED=%d", count, seed)
 	chance := rand.New(rand.NewPCG(uint64(seed), 0))

@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -232,6 +230,7 @@ func leads(m *member) bool { return m.node.Status().Raft.State == "Leader" }
 // do. It may lose its own lease by that, raft's business; but nobody may stand against it
 // before. The way to a quick election is open all the while: at the end, it really dies.
 func TestE2EALiveLeaderIsNotUnseated(t *testing.T) {
+	testutil.Slow(t)
 	all, log := trio(t)
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -19,6 +17,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/internal/view/viewtest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // shownStatus is a daemon whose status the test sets.
@@ -73,6 +72,7 @@ const equalsFreshPage = `{
 //
 // If BUOY_PAGE_PICTURES names a folder, the test writes a picture of each fault there.
 func TestE2EStatusPageFaults(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // It mostly waits.
 	shown, server := servePage(t, viewtest.Faults(time.Now(), "hetzner")["healthy"])
 	b := newBrowser(t)
@@ -116,6 +116,7 @@ func takePictures(p *tab, name string) {
 // TestE2EStatusPageCopy: a click copies a command, also where the browser offers no clipboard API. An open fold, a selection
 // and the button's feedback stay while other findings appear above them.
 func TestE2EStatusPageCopy(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // It mostly waits.
 	b := newBrowser(t)
 	for host, command := range map[string]string{"127.0.0.1": "sudo systemctl start haproxy", remoteHost: "sudo firewall-cmd --add-port=7400/tcp && echo <done>"} {
@@ -149,6 +150,7 @@ func TestE2EStatusPageCopy(t *testing.T) {
 
 // TestE2EStatusPageKeepsDurationsOpen: the fold of a move stays open, and stays with its move, while newer moves appear above it.
 func TestE2EStatusPageKeepsDurationsOpen(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // It mostly waits.
 	s := viewtest.Faults(time.Now(), "hetzner")["healthy"]
 	shown, server := servePage(t, s)

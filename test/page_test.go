@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -22,8 +20,9 @@ const maxPage = 60 << 10
 // TestE2EStatusPage: in a real browser, whoever looks sees where the address is, also when that
 // changes, when the daemon dies, on a phone, with a screen reader and without JavaScript.
 //
-// With BUOY_SCREENSHOTS set it takes the pictures for the documentation (make screenshots).
+// With BUOY_SCREENSHOTS set it takes the pictures for the documentation.
 func TestE2EStatusPage(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // It mostly waits.
 	screenshots := os.Getenv("BUOY_SCREENSHOTS") != ""
 	s := &story{T: t, w: newWorld(t, testutil.ReleaseBuoy(t), []int{110, 105, 100}, true)}

@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -13,11 +11,13 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestE2EReload: a running cluster takes other priorities over, and the holder other checks of a real
 // HAProxy, without being unfit for a moment. What is refused is in cmd/buoy/testdata/e2e/reload.txtar.
 func TestE2EReload(t *testing.T) {
+	testutil.Slow(t)
 	s := newStory(t, []int{150, 100}, true)
 	// A busy machine must not look like a sick HAProxy.
 	s.must(editConfig(s.w.Node("lb2"), "    haproxy:\n", "    timeout: 5s\n    haproxy:\n"))

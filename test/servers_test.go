@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -69,6 +67,7 @@ func (s *story) checkSays(ctx context.Context, name, output string) error {
 
 // TestE2EServers: a limit of HAProxy moves nothing, and the address goes where HAProxy has servers.
 func TestE2EServers(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	s := newStory(t, []int{110, 105, 100}, true)
 	s.useDefaultChecks()

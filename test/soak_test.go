@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -49,8 +47,9 @@ const (
 // soakLimits says by how much each metric may grow in the second half of the rounds, for two daemons together.
 var soakLimits = map[string]float64{goroutines: 8, openFiles: 8, heap: 1.5e6, resident: 6e6}
 
-// TestSoak repeats what operators do. It watches lb1 and lb2, which are never restarted, and one of which leads.
-func TestSoak(t *testing.T) {
+// TestE2ESoak repeats what operators do. It watches lb1 and lb2, which are never restarted, and one of which leads.
+func TestE2ESoak(t *testing.T) {
+	testutil.VerySlow(t)
 	s := &story{T: t, w: newWorld(t, testutil.ReleaseBuoy(t), []int{150, 100, 50}, true)}
 	s.w.Cloud.SetLimits(dotest.Limits{Hour: 1 << 30, Minute: 1 << 30})
 	lb1, lb2, lb3 := s.w.Node("lb1"), s.w.Node("lb2"), s.w.Node("lb3")

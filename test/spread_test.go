@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -13,6 +11,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // spread gives the cluster a second address, and has the balancers share the two.
@@ -56,6 +55,7 @@ func (s *story) shared(name string, do func(context.Context, *story) error, one,
 // TestE2ESpread: two addresses, three balancers of different rank. Whichever fails, one that has none takes over,
 // and nobody has two while another has none.
 func TestE2ESpread(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // It mostly waits.
 	s := newStory(t, []int{110, 105, 100}, true)
 	s.spread()
@@ -99,6 +99,7 @@ func TestE2ESpread(t *testing.T) {
 // TestE2ETransferOfOneAddress: a transfer of one of two addresses moves that one alone, and the other stays where it is
 // afterwards, although spread would place it elsewhere.
 func TestE2ETransferOfOneAddress(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // It mostly waits.
 	s := newStory(t, []int{110, 105, 100}, true)
 	s.spread()

@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -14,11 +12,13 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestE2EStop asks daemons to end where that is hard: with a cloud that hangs, and without anybody to
 // hand over to. Between, it looks for secrets in what they have let out.
 func TestE2EStop(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // It mostly waits.
 	s := newStory(t, []int{150, 100, 50}, true)
 	for _, n := range s.w.Nodes() {

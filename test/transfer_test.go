@@ -1,5 +1,3 @@
-//go:build full
-
 package test
 
 import (
@@ -9,11 +7,13 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/api"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestE2ETransferMeetsAHandover: after each move the leader hands over to the new holder. A transfer that meets this change of
 // leader succeeds like any other.
 func TestE2ETransferMeetsAHandover(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // it mostly waits
 	s := newStory(t, []int{100, 100, 100}, true)
 	s.formWithLongTimers()

@@ -22,7 +22,7 @@ jobs:
       fail-fast: false
       matrix:
         # All parts but aws, which needs micromamba. vulncheck runs below, with the Go that builds the packages.
-        part: [docker, race, sim, apidiff, reproducible, fuzz, systemd, migration, recipes, containers, histories, lab, outside, mutants]
+        part: [docker, race, e2e, sim, apidiff, reproducible, fuzz, systemd, migration, recipes, containers, histories, lab, outside, mutants]
     steps:
       - uses: actions/checkout@v6
         with:
@@ -60,7 +60,8 @@ jobs:
           go-version: ${{ steps.go.outputs.version }}
           check-latest: true
           cache: false # A release uses nothing that another run has built.
-      - run: make vulncheck test dist
+      - run: make -C test vulncheck
+      - run: make test dist
       - name: Attach the files
         env:
           GH_TOKEN: ${{ github.token }}

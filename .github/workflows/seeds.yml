@@ -1,5 +1,5 @@
-# Each night: all simulations with new seeds, and the simulated clusters with the race detector. The gate runs only a few fixed
-# seeds. To repeat a run, use the command in its log.
+# Each night: the tests that are too slow for the gate, such as the soak, all tests with the race detector, and the random tests with
+# new seeds. To repeat a run, use the command in its log.
 name: seeds
 
 on:
@@ -13,7 +13,7 @@ permissions:
 jobs:
   simulate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v6
         with:
@@ -25,8 +25,8 @@ jobs:
           cache: false # The tests run as root, whose caches this action does not save.
       - name: Let root use the clone
         run: sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - name: Draw a seed, and simulate
+      - name: Draw a seed, and test
         run: |
           seed=$(shuf --input-range 1000-1000000000 --head-count 1)
-          echo "make check-release ARGS='sim race' SEED=$seed" | tee -a "$GITHUB_STEP_SUMMARY"
-          sudo env "PATH=$PATH" make check-release ARGS='sim race' SEED="$seed"
+          echo "make check-release ARGS='sim race e2e' SEED=$seed" | tee -a "$GITHUB_STEP_SUMMARY"
+          sudo env "PATH=$PATH" make check-release ARGS='sim race e2e' SEED="$seed"

@@ -17,6 +17,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner/assignertest"
 	"github.com/buoy-lb/buoy/assigner/cloudhttp"
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // trial is an account in a synctest bubble, and lb1's provider for it.
@@ -238,5 +239,27 @@ func (c faultCase) check(t *testing.T, r *trial, out assigner.Outcome, err error
 	}
 	if !strings.Contains(err.Error(), c.text) || len(err.Error()) > 700 {
 		t.Errorf("error %q; want it short, with %q", err, c.text)
+	}
+}
+
+// TestEveryFault is the list of the faults that a claim can meet. Each one gives an error of the right class, and
+// the same Claimer succeeds when the fault is removed.
+func TestEveryFault(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
+	for _, ip := range []netip.Addr{ip, ip6} {
+		family := map[bool]string{true: "IPv4", false: "IPv6"}[ip.Is4()]
+		for _, c := range answered {
+			for meets, believed := range map[string]string{"the check": "", "the claim": "102"} {
+				t.Run(family+"/"+c.name+" meets "+meets, func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { c.run(t, ip, believed) })
+				})
+			}
+		}
+		for _, c := range claims {
+			t.Run(family+"/"+c.name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { c.run(t, ip, "102") })
+			})
+		}
 	}
 }

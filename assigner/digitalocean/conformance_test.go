@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/assignertest"
 	"github.com/buoy-lb/buoy/assigner/cloudhttp"
 	"github.com/buoy-lb/buoy/assigner/dotest"
@@ -207,3 +208,19 @@ func (a *account) foreignAssign(t *testing.T, ip netip.Addr, droplet int) {
 
 // Options shortens these tests.
 type Options = cloudhttp.Options
+
+func TestAPI(t *testing.T) {
+	testutil.Slow(t)
+	assignertest.RunAPI(t, func(t *testing.T) *assignertest.API {
+		a := newAccount(t, dotest.Options{})
+		return &assignertest.API{
+			New: func(o cloudhttp.Options) (assigner.Provider, error) { return New(o) },
+			IP:  ip, Self: "101", Key: "provider.digitalocean.droplet_id", APIURL: a.api, MetadataURL: a.metadata,
+			ReplaceToken: func(token string) {
+				a.RevokeToken("lb1")
+				a.AddToken("lb1", token, dotest.AssignScopes()...)
+			},
+			Hang: func() { a.Inject(dotest.Fault{Effect: dotest.Hang}) },
+		}
+	})
+}

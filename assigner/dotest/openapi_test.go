@@ -1,67 +1,66 @@
-//go:build full
-
 package dotest_test
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"net/http"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/getkin/kin-openapi/openapi3"
-
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-// loadVendor reads DigitalOcean's own description of the endpoints that buoy uses (from
-// github.com/digitalocean/openapi, with references inlined). It is not part of this repository.
-func loadVendor(t *testing.T) *openapi3.T {
+// description is DigitalOcean's own description of the endpoints that buoy uses (from github.com/digitalocean/openapi, with
+// references inlined). It is not part of this repository.
+type description struct {
+	t       *testing.T
+	file    string
+	checker string // the program in test/openapi
+}
+
+func loadVendor(t *testing.T) description {
 	t.Helper()
-	file := os.Getenv("BUOY_DO_OPENAPI")
-	if file == "" {
+	doc := description{t: t, file: os.Getenv("BUOY_DO_OPENAPI"), checker: filepath.Join(t.TempDir(), "openapi")}
+	if doc.file == "" {
 		t.Skip("needs DigitalOcean's OpenAPI description: name its file in BUOY_DO_OPENAPI, as test/README.md says")
 	}
-	doc, err := openapi3.NewLoader().LoadFromFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	// In the description next_backup_window is nullable in only one branch of its allOf, but the API sends null for
-	// droplets without backups.
-	for _, branch := range dropletSchema(doc).Properties["next_backup_window"].Value.AllOf {
-		branch.Value.Nullable = true
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../../test/openapi", "-trimpath", "-buildvcs=false", "-o", doc.checker)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build the checker: %v\n%s", err, out)
 	}
 	return doc
 }
 
-// vendorSchema returns the description of one answer. The status 0 selects "default".
-func vendorSchema(doc *openapi3.T, method, path string, status int) (*openapi3.Schema, error) {
-	item := doc.Paths.Value(path)
-	if item == nil || item.GetOperation(method) == nil {
-		return nil, fmt.Errorf("%s %s is not described", method, path)
+// check returns how value differs from a part of the description, which is named as the checker wants it.
+func (d description) check(value any, part ...string) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
 	}
-	responses := item.GetOperation(method).Responses
-	ref := responses.Status(status)
-	if ref == nil {
-		ref = responses.Default()
+	cmd := exec.Command(d.checker, append([]string{d.file}, part...)...)
+	cmd.Stdin = bytes.NewReader(text)
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		return nil
 	}
-	if ref == nil || ref.Value.Content["application/json"] == nil {
-		return nil, fmt.Errorf("%s %s: no JSON answer is described for %d", method, path, status)
+	if cmd.ProcessState.ExitCode() != 1 {
+		d.t.Errorf("the checker has failed: %v\n%s", err, out)
 	}
-	return ref.Value.Content["application/json"].Schema.Value, nil
+	return errors.New(string(out))
 }
 
 // conforms compares one answer with the description. It also checks the keys and headers, since the schema accepts an
 // empty object, invalid droplets and missing headers.
-func conforms(doc *openapi3.T, method, path string, a answer, keys ...string) error {
-	schema, err := vendorSchema(doc, method, path, a.status)
-	if err != nil {
-		return err
-	}
-	if err := visit(schema, a.body); err != nil {
+func conforms(doc description, method, path string, a answer, keys ...string) error {
+	if err := doc.check(a.body, method, path, strconv.Itoa(a.status)); err != nil {
 		return err
 	}
 	for _, h := range []string{"ratelimit-limit", "ratelimit-remaining", "ratelimit-reset", "x-request-id"} {
@@ -90,7 +89,7 @@ func conforms(doc *openapi3.T, method, path string, a answer, keys ...string) er
 	for _, object := range objects {
 		m, _ := object.(map[string]any)
 		if d := m["droplet"]; d != nil {
-			if err := visit(dropletSchema(doc), d); err != nil {
+			if err := doc.check(d, "droplet"); err != nil {
 				return fmt.Errorf("droplet: %w", err)
 			}
 		}
@@ -106,23 +105,6 @@ func first(v any) any {
 	return v
 }
 
-func visit(schema *openapi3.Schema, v any) error {
-	return schema.VisitJSON(v, openapi3.VisitAsResponse(), openapi3.EnableFormatValidation(),
-		openapi3.WithStringFormatValidator("ipv4", openapi3.NewIPValidator(true)),
-		openapi3.WithStringFormatValidator("ipv6", openapi3.NewIPValidator(false)),
-		openapi3.WithStringFormatValidator("uuid", openapi3.NewRegexpFormatValidator(openapi3.FormatOfStringForUUIDOfRFC4122)),
-		openapi3.WithStringFormatValidator("date-time", openapi3.NewRegexpFormatValidator(openapi3.FormatOfStringDateTime)))
-}
-
-// dropletSchema returns the second branch of "null or a droplet".
-func dropletSchema(doc *openapi3.T) *openapi3.Schema {
-	schema, err := vendorSchema(doc, "GET", "/v2/reserved_ips/{reserved_ip}", http.StatusOK)
-	if err != nil {
-		panic(err)
-	}
-	return schema.Properties["reserved_ip"].Value.Properties["droplet"].Value.AnyOf[1].Value
-}
-
 const (
 	addressKeys = "ip,region,droplet,locked,project_id"
 	actionKeys  = "id,status,type,started_at,completed_at,resource_id,resource_type,region,region_slug"
@@ -130,6 +112,7 @@ const (
 )
 
 func TestAnswersConformToVendor(t *testing.T) {
+	testutil.Slow(t)
 	doc := loadVendor(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newCloud(t, dotest.Options{Latency: dotest.Fixed(time.Second)})
@@ -204,6 +187,7 @@ func TestAnswersConformToVendor(t *testing.T) {
 // TestDropletConformsToVendor compares droplets with the description of a droplet in an address, since the subset
 // does not describe the droplet endpoints.
 func TestDropletConformsToVendor(t *testing.T) {
+	testutil.Slow(t)
 	doc := loadVendor(t)
 	s := newCloud(t, dotest.Options{})
 	droplets, _ := ask(t, s.API(), "GET", "/v2/droplets", "").at("droplets").([]any)
@@ -211,7 +195,7 @@ func TestDropletConformsToVendor(t *testing.T) {
 		t.Fatalf("%d droplets", len(droplets))
 	}
 	for _, d := range append(droplets, ask(t, s.API(), "GET", "/v2/droplets/101", "").at("droplet")) {
-		if err := visit(dropletSchema(doc), d); err != nil {
+		if err := doc.check(d, "droplet"); err != nil {
 			t.Error(err)
 		}
 	}
@@ -219,6 +203,7 @@ func TestDropletConformsToVendor(t *testing.T) {
 
 // TestVendorCheckFindsFaults checks that conforms detects each of these wrong answers.
 func TestVendorCheckFindsFaults(t *testing.T) {
+	testutil.Slow(t)
 	doc := loadVendor(t)
 	s := newCloud(t, dotest.Options{})
 	const item = "/v2/reserved_ips/{reserved_ip}"

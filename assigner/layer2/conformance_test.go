@@ -1,5 +1,3 @@
-//go:build full
-
 package layer2
 
 import (
@@ -10,6 +8,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/assignertest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // counted counts the claims that were allowed to write.
@@ -35,6 +34,7 @@ func (c *counted) Claim(ctx context.Context, ip netip.Addr, instance string, che
 // TestConforms: the cloud is a segment with this process and another machine. The other machine does not run buoy:
 // it removes the address when this process has announced it.
 func TestConforms(t *testing.T) {
+	testutil.Slow(t)
 	families(t, func(t *testing.T, ip netip.Addr) {
 		assignertest.Run(t, func(t *testing.T) *assignertest.Cloud {
 			hosts := newSegment(t, "lb1", "lb2")

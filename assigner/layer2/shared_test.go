@@ -1,5 +1,3 @@
-//go:build full
-
 package layer2
 
 import (
@@ -30,6 +28,7 @@ func (p *Provider) hasOwnEntry(index int, ip netip.Addr) bool {
 
 // TestTakesOverFromKeepalived: the machine has the address at all times, and keepalived's entry is never changed.
 func TestTakesOverFromKeepalived(t *testing.T) {
+	testutil.Slow(t)
 	families(t, func(t *testing.T, ip netip.Addr) {
 		for name, bits := range map[string]int{"a prefix": ip.BitLen() - 8, "no prefix": ip.BitLen()} {
 			t.Run(name, func(t *testing.T) {
@@ -72,6 +71,7 @@ func TestTakesOverFromKeepalived(t *testing.T) {
 
 // TestEntryThatIsReplacedAfterTheClaimIsNotShared: otherwise it would stay on this machine after a failover.
 func TestEntryThatIsReplacedAfterTheClaimIsNotShared(t *testing.T) {
+	testutil.Slow(t)
 	families(t, func(t *testing.T, ip netip.Addr) {
 		lb1 := newSegment(t, "lb1")[0]
 		p := newProviderBesideKeepalived(t, ip)

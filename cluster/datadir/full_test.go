@@ -1,5 +1,3 @@
-//go:build full
-
 package datadir
 
 import (
@@ -12,10 +10,13 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestFullDisk opens and uses a data directory on a disk that another program has filled.
 func TestFullDisk(t *testing.T) {
+	testutil.Slow(t)
 	if !withMounts(t) {
 		return
 	}
@@ -72,6 +73,7 @@ func TestFullDisk(t *testing.T) {
 
 // TestStartOnAFullDisk restarts a node on a full ext4, where even a directory needs space.
 func TestStartOnAFullDisk(t *testing.T) {
+	testutil.Slow(t)
 	if !withMounts(t) {
 		return
 	}
@@ -110,6 +112,7 @@ func writeSnapshot(d *Dir, index uint64, state string) error {
 }
 
 func TestReadOnlyDisk(t *testing.T) {
+	testutil.Slow(t)
 	if !withMounts(t) {
 		return
 	}

@@ -1,5 +1,3 @@
-//go:build full
-
 package datadir
 
 import (
@@ -36,6 +34,7 @@ const (
 )
 
 func TestSimPowerCut(t *testing.T) {
+	testutil.Slow(t)
 	if !withMounts(t) {
 		return
 	}
@@ -156,6 +155,7 @@ func (w *writer) checkStopped(context.Context) error {
 
 // TestPowerCutWriter is the process that writes for TestSimPowerCut.
 func TestPowerCutWriter(t *testing.T) {
+	testutil.Slow(t)
 	mode, dir := os.Getenv(powerMode), os.Getenv(powerDir)
 	if mode == "" {
 		t.Skip("run by TestSimPowerCut")

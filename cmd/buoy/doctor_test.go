@@ -1,5 +1,3 @@
-//go:build full
-
 package main
 
 import (
@@ -138,6 +136,7 @@ func (p *doctorTest) examine() []doctor.Finding {
 }
 
 func TestE2EDoctorFindsWhatIsWrong(t *testing.T) {
+	testutil.Slow(t)
 	p := newDoctorTest(t)
 	p.shows("^$") // nothing is wrong
 	for _, c := range doctorCases {

@@ -36,6 +36,24 @@ func TestMain(m *testing.M) {
 // TestScripts runs commands as an operator would, with real daemons and a fake cloud.
 func TestScripts(t *testing.T) { runScripts(t, "testdata") }
 
+// TestTextScripts does the same for the many commands that only read files and print text.
+func TestTextScripts(t *testing.T) {
+	testutil.SlowWithRace(t)
+	runScripts(t, "testdata/text")
+}
+
+// TestSlowScripts does the same for commands that wait for seconds, or need other programs.
+func TestSlowScripts(t *testing.T) {
+	testutil.Slow(t)
+	runScripts(t, "testdata/slow")
+}
+
+// TestE2EScripts does the same for commands that need several daemons and more time.
+func TestE2EScripts(t *testing.T) {
+	testutil.Slow(t)
+	runScripts(t, "testdata/e2e")
+}
+
 func runScripts(t *testing.T, dir string) {
 	t.Helper()
 	web, public := testutil.FreePort(t).Port(), testutil.FreePort(t).Port() // the same for all nodes, as on real machines

@@ -1,5 +1,3 @@
-//go:build full
-
 package placement
 
 import (
@@ -10,6 +8,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // lastingFault is a fault that a balancer has throughout a test. It adds report to the balancer's "report" command, and runs
@@ -55,6 +54,8 @@ func (c situation) String() string {
 // TestCombinedFaults gives two balancers up to three lasting faults between them. The address must come to rest, a balancer
 // without a fault must replace one that fails clients, and no balancer may end up with the address because it has one more fault.
 func TestCombinedFaults(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	sets := [][]lastingFault{nil}
 	for i, first := range lastingFaults {
 		sets = append(sets, []lastingFault{first})

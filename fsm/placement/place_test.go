@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"os"
 	"reflect"
 	"slices"
 	"testing"
@@ -14,17 +15,19 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // start is the fixed time at which each scenario begins, and at which the random Views are evaluated.
 var start = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// randomChecks is the number of random inputs per property test. rapid's default of 100 would miss rare combinations. The build
-// tag "full" raises the number further.
-var randomChecks = "500"
-
-// TestMain makes randomChecks the default of the flag -rapid.checks, which the command line can still override.
+// TestMain sets the number of random inputs per property test, which the flag -rapid.checks can still override. rapid's default of
+// 100 would miss rare combinations.
 func TestMain(m *testing.M) {
+	randomChecks := "500"
+	if testutil.Runs(testutil.Gate) {
+		randomChecks = "3000"
+	}
 	if err := flag.Set("rapid.checks", randomChecks); err != nil {
 		panic(err)
 	}
@@ -307,6 +310,7 @@ func lostPriority(candidate Candidate) int {
 }
 
 func TestPlaceProperties(t *testing.T) {
+	testutil.SlowWithRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		for range 4 {
 			for _, d := range placeAll(views.Draw(t, "view")) {
@@ -323,6 +327,7 @@ func TestPlaceProperties(t *testing.T) {
 // TestPlaceWithBackends checks two invariants for random states of the backends: an address moves only to an eligible member, and
 // never from an eligible holder with a running HAProxy to a member with a dead HAProxy.
 func TestPlaceWithBackends(t *testing.T) {
+	testutil.SlowWithRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		for _, d := range placeAll(viewsWithBackends.Draw(t, "view")) {
 			switch {
@@ -337,6 +342,7 @@ func TestPlaceWithBackends(t *testing.T) {
 }
 
 func TestPlaceIgnoresOrder(t *testing.T) {
+	testutil.SlowWithRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		view := anyViews.Draw(t, "view")
 		want := place(newPlacer(view, start))
@@ -350,6 +356,7 @@ func TestPlaceIgnoresOrder(t *testing.T) {
 // TestPlaceIsStableUntilNext checks that Placement.Next is in the future, and that the mere passing of time moves no address
 // before then.
 func TestPlaceIsStableUntilNext(t *testing.T) {
+	testutil.SlowWithRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		view := anyViews.Draw(t, "view")
 		was := place(newPlacer(view, start))
@@ -374,6 +381,7 @@ func TestPlaceIsStableUntilNext(t *testing.T) {
 // TestMovesEnd checks that applying the placements repeatedly leads to a stable state, whatever the priorities. With `spread`, no
 // healthy balancer that may preempt is then left without an address while another balancer has two.
 func TestMovesEnd(t *testing.T) {
+	testutil.SlowWithRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		view := anyViews.Draw(t, "view")
 		for i := range view.Addresses {
@@ -507,4 +515,20 @@ func TestFirstHangDoesNotWaitForABackendThatIsNotListedYet(t *testing.T) {
 	if delaysFailover(with(fsm.Service{})) || !delaysFailover(broken) || !delaysFailover(with(fsm.Service{Overdue: true})) {
 		t.Error("only a standby that lists a fault, or lists nothing in time, is known to lack a backend")
 	}
+}
+
+// TestSimPlace runs three of the property tests on 50,000 random inputs each, so that rare combinations occur.
+func TestSimPlace(t *testing.T) {
+	testutil.VerySlow(t)
+	for name, value := range map[string]string{"rapid.checks": "50000", "rapid.seed": cmp.Or(os.Getenv("BUOY_SEED"), "1")} {
+		f := flag.Lookup(name)
+		before := f.Value.String()
+		if err := f.Value.Set(value); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = f.Value.Set(before) })
+	}
+	t.Run("Properties", TestPlaceProperties)
+	t.Run("IsStableUntilNext", TestPlaceIsStableUntilNext)
+	t.Run("MovesEnd", TestMovesEnd)
 }

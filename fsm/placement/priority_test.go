@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 func TestRank(t *testing.T) {
@@ -36,6 +38,7 @@ func TestRank(t *testing.T) {
 }
 
 func TestRankIsATotalOrder(t *testing.T) {
+	testutil.SlowWithRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		members := drawCandidates(t)
 		for _, a := range members {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/*.txt with what Decide says; a commit that does says why")
@@ -42,6 +43,7 @@ func TestScenarios(t *testing.T) {
 // TestEqualCertificatesChangeNothing reruns the scenarios with the same certificate state on all balancers, once for each state.
 // The output must not change, even if all certificates have expired.
 func TestEqualCertificatesChangeNothing(t *testing.T) {
+	testutil.SlowWithRace(t)
 	files, _ := filepath.Glob("testdata/*.txt") // TestScenarios already fails if there are no files.
 	for _, file := range slices.DeleteFunc(files, func(file string) bool { return *update || file == "testdata/certificates.txt" }) {
 		for _, state := range certificateRanks {

@@ -3,6 +3,8 @@ package proxies
 import (
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // applicationFailure is a time in which the application sends only 503, on a site with one visitor. All times are in seconds.
@@ -60,6 +62,7 @@ func (f applicationFailure) play(t *testing.T) (movedAfter, warnedUntil int) {
 
 // TestARepairEverywhereMovesNothing: a standby may be the first to notice the repair, at any point between the holder's requests.
 func TestARepairEverywhereMovesNothing(t *testing.T) {
+	testutil.SlowWithRace(t)
 	for _, repair := range []int{25, 41, 42, 43, 44, 72, 73, 74, 75} {
 		movedAfter, warnedUntil := applicationFailure{20, repair, repair}.play(t)
 		if movedAfter != 0 || warnedUntil < 20 || warnedUntil > repair+5 {
@@ -87,6 +90,7 @@ func TestAFailureOfTheHolderAloneMovesTheAddress(t *testing.T) {
 
 // TestRedEndsTwoMinutesAfterTheLastVisitor: the holder's own requests go on failing, but they are no clients.
 func TestRedEndsTwoMinutesAfterTheLastVisitor(t *testing.T) {
+	testutil.SlowWithRace(t)
 	for _, leaves := range []int{20, 150} {
 		movedAfter, warnedUntil := applicationFailure{leaves, 999, 999}.play(t)
 		if movedAfter != 0 || warnedUntil < leaves+115 || warnedUntil > leaves+130 {

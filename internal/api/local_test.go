@@ -20,6 +20,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/internal/view/viewtest"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // localOf serves node on a unix socket and returns its client.
@@ -293,5 +294,20 @@ func TestLargeHeadersAreRefused(t *testing.T) {
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
 		t.Errorf("status %s", resp.Status)
+	}
+}
+
+// TestLocalHungDaemon: the kernel accepts the connection, and the daemon does not answer.
+func TestLocalHungDaemon(t *testing.T) {
+	testutil.Slow(t)
+	socket := filepath.Join(t.TempDir(), "s")
+	l, err := net.Listen("unix", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, err = api.NewLocal(socket).Status(t.Context())
+	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "the buoy daemon at "+socket+" hangs") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -1,5 +1,3 @@
-//go:build full
-
 package network
 
 import (
@@ -15,10 +13,12 @@ import (
 	"testing"
 
 	"github.com/buoy-lb/buoy/internal/proc"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestListeners: a process's sockets are found, and not those of another program in its control group.
 func TestListeners(t *testing.T) {
+	testutil.Slow(t)
 	enterGroup(t)
 	s, err := OpenSockets()
 	if err != nil {

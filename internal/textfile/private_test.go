@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // wantProblem reads p. problem is part of the error; "" means that there is none.
@@ -114,4 +116,16 @@ func TestCheckToken(t *testing.T) {
 			t.Errorf("%q: %v, want %q", token, err, problem)
 		}
 	}
+}
+
+func TestFilesOfAnotherUser(t *testing.T) {
+	testutil.Slow(t)
+	testutil.Require(t, testutil.GiveFilesAway)
+	p := Private{Name: "secret", Path: write(t, filepath.Join(t.TempDir(), "secret"), "hush\n", 0o600)}
+	if err := os.Chown(p.Path, 12345, -1); err != nil {
+		t.Fatal(err)
+	}
+	wantProblem(t, p, "belongs to uid 12345, expected uid 0 (ours) or root; chown 0 "+p.Path)
+	p.AnyOwner = true
+	wantProblem(t, p, "")
 }

@@ -23,7 +23,7 @@
 // Of an output everything counts but times, durations, Raft's terms and the width of columns. A
 // command that only looks is repeated until it shows what the page does. After a change,
 //
-//	go test -tags full ./test/docs -run TestE2EConsole -update
+//	BUOY_TESTS=gate go test ./test/docs -run TestE2EConsole -update
 //
 // writes what is printed now into the pages: read the diff.
 //

@@ -11,11 +11,14 @@ import (
 	"strings"
 	"testing"
 	"unicode"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestQuotedErrorsExist: each message that errors.md quotes in the first column of a table is a text
 // of the program. Words in capitals stand for what the program puts in, … for the rest of the text.
 func TestQuotedErrorsExist(t *testing.T) {
+	testutil.SlowWithRace(t)
 	said := readTexts(t)
 	quotes := 0
 	for _, cell := range firstColumn.FindAllStringSubmatch(read(t, "errors.md"), -1) {

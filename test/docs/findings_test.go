@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestAllCodesHaveAMeaning: the table of meanings has each code of a finding.
@@ -43,6 +44,7 @@ func TestAllCodesAreListed(t *testing.T) {
 // TestQuotedLinesExist: what findings.md quotes in the column "the line says" is part of a text of the program. … stands for what
 // the program puts in.
 func TestQuotedLinesExist(t *testing.T) {
+	testutil.SlowWithRace(t)
 	said, quotes := slices.Collect(maps.Keys(readTexts(t))), 0
 	for _, table := range findTables(read(t, "findings.md")) {
 		if table[0][1] != "the line says" {

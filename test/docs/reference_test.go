@@ -15,14 +15,13 @@ import (
 )
 
 var (
-	block      = regexp.MustCompile("(?ms)^( *)```(\\w*)\n(.*?)^ *```$")
-	span       = regexp.MustCompile("`([^`\n]+)`")
-	link       = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	heading    = regexp.MustCompile(`(?m)^#+ (.+)$`)
-	noAnchor   = regexp.MustCompile(`[^\w\- ]`)
-	makeTarget = regexp.MustCompile(`(?m)^([a-z0-9-]+):`)
-	listed     = regexp.MustCompile(`(?m)^  (\S+) `)
-	listCut    = regexp.MustCompile(`&&|[|;>()]`)
+	block    = regexp.MustCompile("(?ms)^( *)```(\\w*)\n(.*?)^ *```$")
+	span     = regexp.MustCompile("`([^`\n]+)`")
+	link     = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	heading  = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	noAnchor = regexp.MustCompile(`[^\w\- ]`)
+	listed   = regexp.MustCompile(`(?m)^  (\S+) `)
+	listCut  = regexp.MustCompile(`&&|[|;>()]`)
 )
 
 // commands are the lines that a page tells to type, in blocks and in spans that name a command,
@@ -54,6 +53,7 @@ func commands(page string) (all [][]string) {
 // TestCommandsExist: every command of buoy that a page names exists, with the flags it is shown
 // with.
 func TestCommandsExist(t *testing.T) {
+	testutil.SlowWithRace(t)
 	binary := testutil.Buoy(t)
 	help := func(command ...string) string {
 		out, err := exec.Command(binary, append(command, "--help")...).Output()
@@ -91,6 +91,7 @@ func TestCommandsExist(t *testing.T) {
 // TestMessagesNamePagesOfThePackages: a message names a page or an example by its path in the packages, and there is such
 // a file.
 func TestMessagesNamePagesOfThePackages(t *testing.T) {
+	testutil.SlowWithRace(t)
 	named, count := regexp.MustCompile(`(?:\\n)?([\w/]*)\b((?:docs|examples)/[\w./-]*\w)`), 0
 	for _, folder := range []string{"../assigner", "../cluster", "../cmd", "../fsm", "../healthcheck", "../internal"} {
 		err := filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
@@ -118,14 +119,17 @@ func TestMessagesNamePagesOfThePackages(t *testing.T) {
 }
 
 func TestMakeTargetsExist(t *testing.T) {
-	targets := map[string]bool{}
-	for _, m := range makeTarget.FindAllStringSubmatch(read(t, "../Makefile"), -1) {
-		targets[m[1]] = true
-	}
-	for _, path := range pages(t) {
+	for _, path := range findMarkdownFiles(t) {
 		for _, words := range commands(read(t, path)) {
-			if words[0] == "make" && !targets[words[1]] {
-				t.Errorf("%s: the Makefile has no target %s", path, words[1])
+			if words[0] != "make" {
+				continue
+			}
+			makefile, target := "Makefile", words[1]
+			if len(words) > 3 && words[1] == "-C" {
+				makefile, target = words[2]+"/Makefile", words[3]
+			}
+			if !regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(target) + `:`).MatchString(read(t, "../"+makefile)) {
+				t.Errorf("%s: %s has no target %s", path, makefile, target)
 			}
 		}
 	}

@@ -1,5 +1,3 @@
-//go:build full
-
 package examples
 
 import (
@@ -9,12 +7,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 const addressUnit = "buoy-address@.service"
 
 // TestAddressIsCarried runs the commands of the unit in a network namespace of its own.
 func TestAddressIsCarried(t *testing.T) {
+	testutil.Slow(t)
 	unit, err := os.ReadFile(addressUnit)
 	if err != nil {
 		t.Fatal(err)
@@ -46,6 +47,7 @@ func TestAddressIsCarried(t *testing.T) {
 }
 
 func TestSystemdTakesTheAddressUnit(t *testing.T) {
+	testutil.Slow(t)
 	analyze := lookPath(t, "systemd-analyze")
 	unit, err := os.ReadFile(addressUnit)
 	if err != nil {

@@ -1,5 +1,3 @@
-//go:build full
-
 package examples
 
 import (
@@ -8,10 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestSystemdTakesEachDropIn has systemd judge the unit with each of them.
 func TestSystemdTakesEachDropIn(t *testing.T) {
+	testutil.Slow(t)
 	analyze := lookPath(t, "systemd-analyze")
 	dropIns, err := filepath.Glob("buoy.service.d/*.conf")
 	if err != nil || len(dropIns) < 5 {

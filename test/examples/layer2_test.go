@@ -1,5 +1,3 @@
-//go:build full
-
 package examples
 
 import (
@@ -9,12 +7,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 const dropIn = "buoy.service.d/layer2.conf"
 
 // systemd takes the unit with the drop-in, and sees the two capabilities and no others.
 func TestSystemdTakesTheDropIn(t *testing.T) {
+	testutil.Slow(t)
 	analyze := lookPath(t, "systemd-analyze")
 	dir := t.TempDir()
 	extra, err := os.ReadFile(dropIn)

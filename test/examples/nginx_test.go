@@ -1,5 +1,3 @@
-//go:build full
-
 package examples
 
 import (
@@ -37,6 +35,7 @@ func replaced(t *testing.T, path string, pairs ...string) string {
 
 // TestNginx runs nginx as in nginx.conf, and checks it as nginx.yaml says, while its servers and itself fail.
 func TestNginx(t *testing.T) {
+	testutil.Slow(t)
 	program := lookPath(t, "nginx")
 	dir := t.TempDir()
 	pidFile, site, health := filepath.Join(dir, "pid"), testutil.FreePort(t).String(), testutil.FreePort(t).String()

@@ -1,5 +1,3 @@
-//go:build full
-
 // Package gate tests the scripts in .ci.
 package gate
 
@@ -40,7 +38,9 @@ func TestScript(t *testing.T) {
 	t.FailNow()
 }
 
-func TestPasses(t *testing.T) { t.Log("all is well") }
+func TestPasses(t *testing.T) {
+	t.Log("all is well")
+}
 
 func TestPanics(t *testing.T) {
 	done := make(chan bool)
@@ -50,6 +50,7 @@ func TestPanics(t *testing.T) {
 `
 
 func TestSummaryShowsWhatHasFailed(t *testing.T) {
+	testutil.Slow(t)
 	module := t.TempDir()
 	testutil.WriteFile(t, filepath.Join(module, "go.mod"), "module failing\n\ngo 1.26\n", 0o644)
 	testutil.WriteFile(t, filepath.Join(module, "failing_test.go"), failingTests, 0o644)

@@ -2,8 +2,8 @@
 // three nodes, a simplified Raft and a cloud can reach. The decisions come from the real placement.Decide, placement.NextStep and
 // placement.Leaders. The search is breadth first, so a violation comes with a shortest trace.
 //
-//	go test -tags full -v -run SimRules ./test/model  # 5 steps, at most 2 faults; logs the number of states
-//	BUOY_MODEL_DEPTH=100 BUOY_MODEL_FAULTS=1 go test -tags full -v -run SimRules ./test/model  # any length
+//	BUOY_TESTS=gate go test -v -run SimRules ./test/model  # 5 steps, at most 2 faults; logs the number of states
+//	BUOY_MODEL_DEPTH=100 BUOY_MODEL_FAULTS=1 BUOY_TESTS=gate go test -v -run SimRules ./test/model  # any length
 //
 // Add a fault to world.go, and a rule to invariants.go. For a new rule, add a bug that breaks it to TestSimSeededBugs.
 //
@@ -56,7 +56,7 @@
 // pre-vote, a node that knows a leader still grants votes, a late TimeoutNow bypasses election.Refuse, and a partner gets its
 // vote without having the log. For V3 and V4, only a voter may campaign, after a pre-vote.
 //
-//	go test -tags full -v -run Vote ./test/model
+//	BUOY_TESTS=release go test -v -run Vote ./test/model
 //
 // Each search limits the terms, the log's length and its commands. Three terms and seven entries let the vote pass to the partner
 // and back. TestVoteMutants breaks one rule at a time, and logs the shortest failing trace. The mutant that does not wait for the

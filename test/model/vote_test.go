@@ -3,6 +3,8 @@ package model
 import (
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 func requireSafeVotes(t *testing.T, c voteModel) {
@@ -43,4 +45,23 @@ func TestVoteCheckFindsTwoWriters(t *testing.T) {
 	if got := (voteModel{}).checkState(s); got != twoCanCommit {
 		t.Errorf("got %q, want %q", got, twoCanCommit)
 	}
+}
+
+func TestSimVotes(t *testing.T) {
+	testutil.VerySlow(t)
+	for name, c := range map[string]voteModel{
+		"commands and delays": {maxTerm: 3, maxLog: 7, maxCommands: 1, delays: true},
+		"more terms":          {maxTerm: 5, maxLog: 8},
+		"a third member":      {maxTerm: 2, maxLog: 8, mayJoin: true},
+		// The mutant takesUnconfirmed differs from this case only in the confirmation.
+		"a confirmed take": {rules: takesConfirmed, maxTerm: 2, maxLog: 5, mayJoin: true},
+	} {
+		t.Run(name, func(t *testing.T) { requireSafeVotes(t, c) })
+	}
+}
+
+func TestVotePassesThereAndBack(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
+	requireSafeVotes(t, voteModel{maxTerm: 3, maxLog: 7, delays: true})
 }

@@ -22,6 +22,8 @@ var processStarters = []string{
 // processes even if the test binary is killed.
 func TestProcessesHaveAReaper(t *testing.T) {
 	const root = "../.."
+	settings := build.Default
+	settings.BuildTags = []string{"machines", "aws"}
 	checked := 0
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		switch {
@@ -30,19 +32,15 @@ func TestProcessesHaveAReaper(t *testing.T) {
 		case path != root && (isOutsideSource(entry.Name()) || entry.Name() == "testutil"):
 			return filepath.SkipDir
 		}
-		for _, tags := range [][]string{nil, {"full"}} {
-			settings := build.Default
-			settings.BuildTags = tags
-			p, _ := settings.ImportDir(path, 0) // A folder without Go files has no imports.
-			imports := slices.Concat(p.Imports, p.TestImports, p.XTestImports)
-			startsProcesses := slices.ContainsFunc(imports, func(name string) bool { return slices.Contains(processStarters, name) })
-			if !startsProcesses || len(p.TestGoFiles)+len(p.XTestGoFiles) == 0 {
-				continue
-			}
-			checked++
-			if !slices.Contains(imports, testutilPackage) {
-				t.Errorf("%s with the tags %v: add to a test file: import _ %q", path, tags, testutilPackage)
-			}
+		p, _ := settings.ImportDir(path, 0) // A folder without Go files has no imports.
+		imports := slices.Concat(p.Imports, p.TestImports, p.XTestImports)
+		startsProcesses := slices.ContainsFunc(imports, func(name string) bool { return slices.Contains(processStarters, name) })
+		if !startsProcesses || len(p.TestGoFiles)+len(p.XTestGoFiles) == 0 {
+			return nil
+		}
+		checked++
+		if !slices.Contains(imports, testutilPackage) {
+			t.Errorf("%s: add to a test file: import _ %q", path, testutilPackage)
 		}
 		return nil
 	})

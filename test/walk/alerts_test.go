@@ -1,5 +1,3 @@
-//go:build full
-
 package walk
 
 import (
@@ -9,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // findingAlerts has the situations of the gallery in which no other alert tells of a lasting problem.
@@ -20,6 +19,8 @@ var findingAlerts = map[string]string{
 
 // TestLastingProblemsHaveOneAlert checks which findings would be sent if a situation of the gallery lasted.
 func TestLastingProblemsHaveOneAlert(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	for _, each := range situations {
 		t.Run(each.name, func(t *testing.T) {
 			t.Parallel()

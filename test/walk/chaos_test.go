@@ -1,5 +1,3 @@
-//go:build full
-
 package walk
 
 import (
@@ -9,6 +7,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // chaosLength is how long the events of one walk go on.
@@ -17,6 +16,7 @@ const chaosLength = 10 * time.Minute
 // TestSimChaos lets faults of the daemons and of their network follow each other faster than buoy can recover. Clients may then go
 // unserved, but no rule of safety_test.go may be broken, and the repaired cluster must come to rest.
 func TestSimChaos(t *testing.T) {
+	testutil.Slow(t)
 	forSeeds(t, 8, func(t *testing.T, seed uint64, random *rand.Rand) {
 		withSite(t, drawChaosShape(seed, random), func(s *site) {
 			w := &walk{site: s, random: random, judge: newJudge(s), events: expandEvents(chaosEvents, s.provider)}

@@ -14,10 +14,10 @@
 //	TestSimStalls                    does the address stay during a stall of all disks, and for two minutes afterwards?
 //	TestSimBesideThePreviousRelease  histories and walks with members of the previous release
 //
-// The quick suite has only a few histories; all else needs the build tag "full". To run one history, or one walk:
+// The quick suite has only a few histories; all else needs BUOY_TESTS. To run one history, or one walk:
 //
-//	go test -tags full ./test/walk -run TestHistories/a_ban_at_the_holder
-//	BUOY_SEED=7 BUOY_SIM=1 go test -tags full ./test/walk -run TestSimAllRules
+//	BUOY_TESTS=gate go test ./test/walk -run TestHistories/a_ban_at_the_holder
+//	BUOY_SEED=7 BUOY_SIM=1 BUOY_TESTS=gate go test ./test/walk -run TestSimAllRules
 //
 // BUOY_SIM is the number of seeds. Raft's timers are not seeded, so a failure may need several runs to recur. BUOY_TEST_LOG=debug
 // prints the daemons' logs.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // refusalTime is long enough for each balancer to lead, and to find that it cannot write.
@@ -74,6 +75,7 @@ func (s *site) follower() *machine {
 }
 
 func TestTotalCoversTheWaitForASecondHang(t *testing.T) {
+	testutil.SlowWithRace(t)
 	withSite(t, threeEqual, func(s *site) {
 		hangAgain(0)(s)
 		s.wantRecordedTotal(time.Now(), time.Second)
@@ -90,5 +92,52 @@ func hangAgain(length time.Duration) func(*site) *machine {
 		s.holder().setFaults(haproxyHangs)
 		s.advance(length)
 		return s.lb(2)
+	}
+}
+
+// TestTotalCoversTheWholeMove delays a move in several ways, and changes the leader meanwhile.
+func TestTotalCoversTheWholeMove(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
+	drain := func(m *machine) { m.mustRequest(fsm.RequestDrain, m) }
+	for name, tc := range map[string]struct {
+		cause func(holder *machine)
+		delay func(s *site, cause func())
+	}{
+		"a lost holder, and refusals":      {(*machine).powerOff, (*site).refuseWhile},
+		"a lost holder, and a lost leader": {(*machine).powerOff, (*site).killLeaderWhile},
+		"a crash, and refusals":            {stopHAProxy, (*site).refuseWhile},
+		"a drain, and failed writes":       {drain, (*site).failWritesWhile},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withSite(t, threeRanked, func(s *site) {
+				began := time.Now()
+				tc.delay(s, func() { tc.cause(s.lb(1)) })
+				if move := s.wantRecordedTotal(began, 1500*time.Millisecond); move.Stages.Detect > 3*time.Second {
+					s.failf("the wait for the cloud counts as detection: %+v", move.Stages)
+				}
+			})
+		})
+	}
+}
+
+// TestTotalLeavesOutAMoveThatWasGivenUp lets the holder recover while the cloud refuses. Its next fault is a new move.
+func TestTotalLeavesOutAMoveThatWasGivenUp(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
+	for _, sh := range onShapes(threeRanked, rankedPair) {
+		withSite(t, sh, func(s *site) {
+			s.setOnAll(func(f *faults) { f.readOnly = true })
+			s.lb(1).setFaults(haproxyDies)
+			s.advance(10 * time.Second)
+			s.lb(1).setFaults(func(f *faults) { f.haproxyDead = false })
+			s.advance(10 * time.Second)
+			s.setOnAll(func(f *faults) { f.readOnly = false })
+			s.wantMoves(0, time.Minute)
+			began := time.Now()
+			s.lb(1).powerOff()
+			s.wantRecordedTotal(began, 1500*time.Millisecond)
+		})
 	}
 }

@@ -1,5 +1,3 @@
-//go:build full
-
 package walk
 
 import (
@@ -12,6 +10,7 @@ import (
 	clusterevents "github.com/buoy-lb/buoy/cluster/events"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // recoverOnStandby is the situation in which the holder and lb3 lose their power, and the operator recovers the cluster on lb2.
@@ -46,6 +45,7 @@ func (m *machine) inquire() {
 }
 
 func TestHistoryAfterRecover(t *testing.T) {
+	testutil.Slow(t)
 	withSite(t, threeRanked, func(s *site) {
 		survivor, began := s.lb(2), time.Now()
 		survivor.inquire()
@@ -68,6 +68,7 @@ func TestHistoryAfterRecover(t *testing.T) {
 
 // TestHistoryAfterTheHolderWasRemoved removes a lost holder during a pause. That is not a recovery.
 func TestHistoryAfterTheHolderWasRemoved(t *testing.T) {
+	testutil.Slow(t)
 	withSite(t, threeRanked, func(s *site) {
 		s.mustRequest(fsm.RequestPause, nil)
 		s.lb(1).powerOff()

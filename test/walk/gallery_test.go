@@ -1,5 +1,3 @@
-//go:build full
-
 package walk
 
 import (
@@ -19,12 +17,15 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/gallery")
 
 // TestGallery compares all that people read in each situation with a file, so that a change of wording shows up in review.
 func TestGallery(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	for _, each := range situations {
 		t.Run(each.name, func(t *testing.T) {
 			t.Parallel()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // history is a scripted test case: play causes faults and commands on a site, and states what must follow. It runs once for each
@@ -39,18 +40,33 @@ func allHistories() []history {
 	return slices.Concat(lostKnowledge, guards, waits, repeatedFaults, transfers, orders, controls)
 }
 
-// playedHistories are the histories that TestHistories plays. The quick suite has only the most ordinary failovers, and the
-// build tag "full" adds all others.
-var playedHistories = controls[:7]
+// playedHistories returns the histories that TestHistories plays.
+func playedHistories() []history {
+	return slices.Concat(allHistories(), recoveries, witnessRecoveries, slowDisks, poorMachines, clientPaths, standbys)
+}
 
-// TestHistories plays each history on its first shape.
-func TestHistories(t *testing.T) { playHistories(t, func(all []shape) []shape { return all[:1] }) }
+// TestHistories plays each history on its first shape. The quick suite has only the most ordinary failovers.
+func TestHistories(t *testing.T) {
+	testutil.SlowWithRace(t)
+	ordinary := controls[:7]
+	for _, h := range playedHistories() {
+		t.Run(h.name, func(t *testing.T) {
+			if !slices.ContainsFunc(ordinary, func(other history) bool { return other.name == h.name }) {
+				testutil.Slow(t)
+			}
+			t.Parallel()
+			withSite(t, h.shapes[0], h.play)
+		})
+	}
+}
 
-func playHistories(t *testing.T, choose func([]shape) []shape) {
-	for _, h := range playedHistories {
+// TestSimHistories plays the histories on the shapes that TestHistories leaves out.
+func TestSimHistories(t *testing.T) {
+	testutil.VerySlow(t)
+	for _, h := range playedHistories() {
 		t.Run(h.name, func(t *testing.T) {
 			t.Parallel()
-			for _, s := range choose(h.shapes) {
+			for _, s := range h.shapes[1:] {
 				withSite(t, s, h.play)
 			}
 		})

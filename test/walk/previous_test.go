@@ -1,5 +1,3 @@
-//go:build full
-
 package walk
 
 import (
@@ -12,6 +10,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/test/lab/variant"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // registerPrevious is added to this package, together with the source of the previous release.
@@ -25,11 +24,13 @@ func init() { startPrevious = previous.Start }
 // TestSimBesideThePreviousRelease wants a cluster of two releases neither to fight, nor to lose a failover that the previous release
 // makes. It compiles itself again with the source of that release.
 func TestSimBesideThePreviousRelease(t *testing.T) {
+	testutil.Slow(t)
 	if startPrevious == nil {
 		runWithPrevious(t)
 		return
 	}
 	t.Run("histories", func(t *testing.T) {
+		testutil.VerySlow(t)
 		for i, h := range slices.Concat(allHistories(), standbys) {
 			t.Run(h.name, func(t *testing.T) {
 				t.Parallel()
@@ -111,7 +112,7 @@ func runWithPrevious(t *testing.T) {
 	if _, subtests, found := strings.Cut(flag.Lookup("test.run").Value.String(), "/"); found {
 		pattern += "/" + subtests
 	}
-	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-timeout=0", "-tags=full", "-overlay", overlay}
+	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-timeout=0", "-overlay", overlay}
 	cmd := exec.CommandContext(t.Context(), "go", append(args, "-run", pattern, ".")...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Logf("the tests with both releases:\n%s", out)

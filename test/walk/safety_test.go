@@ -1,5 +1,3 @@
-//go:build full
-
 package walk
 
 import (
@@ -14,6 +12,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/ticket"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // Besides checkRights, the judge of TestSimChaos asks:
@@ -187,6 +186,7 @@ func (s *site) wantMatchingLogs() {
 
 // TestSimSafetyJudge shows that the judge can object.
 func TestSimSafetyJudge(t *testing.T) {
+	testutil.Slow(t)
 	withSite(t, shape{priorities: []int{110, 100, 0}}, func(s *site) {
 		j := newSafetyJudge(s)
 		s.advance(time.Minute)

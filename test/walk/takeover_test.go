@@ -1,5 +1,3 @@
-//go:build full
-
 package walk
 
 import (
@@ -9,6 +7,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // standbyFault is a fault that buoy can know about a standby.
@@ -108,10 +107,15 @@ var waysToMove = []struct {
 }
 
 // TestSimNoMoveToAFaultyStandby crosses each way to move the address with each fault of a standby, and checks what clients get.
+// The gate tries each fault with only one of the ways.
 func TestSimNoMoveToAFaultyStandby(t *testing.T) {
-	for _, way := range waysToMove {
-		for _, fault := range standbyFaults {
+	testutil.Slow(t)
+	for wayIndex, way := range waysToMove {
+		for faultIndex, fault := range standbyFaults {
 			t.Run(way.name+"/"+fault.name, func(t *testing.T) {
+				if wayIndex != faultIndex%len(waysToMove) {
+					testutil.VerySlow(t)
+				}
 				t.Parallel()
 				for _, priorities := range [][]int{{100, 100, 100}, {200, 100, 100}} {
 					layout := shape{priorities: priorities, bridge: way.bridge, moveTime: 3 * time.Second, listsShopPort: fault.isMissingPort}

@@ -1,5 +1,3 @@
-//go:build full
-
 package walk
 
 import (
@@ -12,14 +10,8 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
-
-func init() {
-	playedHistories = slices.Concat(allHistories(), recoveries, witnessRecoveries, slowDisks, poorMachines, clientPaths, standbys)
-}
-
-// TestSimHistories plays the histories on the shapes that TestHistories leaves out.
-func TestSimHistories(t *testing.T) { playHistories(t, func(all []shape) []shape { return all[1:] }) }
 
 // bursts is how often one walk lets something happen.
 const bursts = 6
@@ -83,6 +75,7 @@ func fromEnvironment(t *testing.T, name string, otherwise uint64) uint64 {
 // TestSimAllRules causes a few random faults, repairs and commands, and then lets everything stand as it is, again and again.
 // judge_test.go has what it asks.
 func TestSimAllRules(t *testing.T) {
+	testutil.Slow(t)
 	forSeeds(t, 28, func(t *testing.T, seed uint64, random *rand.Rand) {
 		withSite(t, drawShape(seed, random), func(s *site) { newWalk(s, random).run() })
 	})
@@ -90,6 +83,7 @@ func TestSimAllRules(t *testing.T) {
 
 // TestSimStalls stalls the disks of all members at a random time, for 8 to 45 s.
 func TestSimStalls(t *testing.T) {
+	testutil.Slow(t)
 	forSeeds(t, 56, func(t *testing.T, seed uint64, random *rand.Rand) {
 		upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
 		withSite(t, drawShape(seed, random), func(s *site) {
@@ -108,6 +102,8 @@ func TestSimStalls(t *testing.T) {
 // TestFaultThatFollowsAnother shuts a preferred member's firewall just as its HAProxy returns. All probes until then were answered, so
 // the address moves there, and the judge must not blame buoy for that.
 func TestFaultThatFollowsAnother(t *testing.T) {
+	testutil.Slow(t)
+	testutil.SlowWithRace(t)
 	withSite(t, shape{priorities: []int{100, 110, 90}, prepare: func(s *site) { s.lb(2).haproxyDead = true }}, func(s *site) {
 		newJudge(s)
 		s.advance(2 * detectionTime)
@@ -217,6 +213,7 @@ func (w *walk) repairAll() {
 // TestSimFalseEvidence lets false evidence follow the addresses for an hour, or for BUOY_HOURS. Each address may move twice in the
 // first hour, and eight times in a day. Then the holder really fails in the same way, and clients must be served in time.
 func TestSimFalseEvidence(t *testing.T) {
+	testutil.Slow(t)
 	hours := time.Duration(fromEnvironment(t, "BUOY_HOURS", 1)) * time.Hour
 	forSeeds(t, uint64(len(kindsOfFalseEvidence)), func(t *testing.T, seed uint64, random *rand.Rand) {
 		evidence := kindsOfFalseEvidence[seed%uint64(len(kindsOfFalseEvidence))]

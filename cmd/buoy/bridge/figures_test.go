@@ -1,5 +1,3 @@
-//go:build full
-
 package bridge
 
 import (
@@ -20,6 +18,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/proc"
 	"github.com/buoy-lb/buoy/test/releases"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // load is a number of clients, each of which sends one request after the other, on new connections.
@@ -37,6 +36,7 @@ var loads = []load{
 
 // TestFiguresOfHangs logs how long it takes from a SIGSTOP for HAProxy until another balancer answers, beside the previous release.
 func TestFiguresOfHangs(t *testing.T) {
+	testutil.Measurement(t)
 	const samples, limit = 31, 60 * time.Millisecond
 	previous := filepath.Join(t.TempDir(), "buoy")
 	if err := releases.Build(t.Context(), "../../..", releases.Newest, previous); err != nil {

@@ -1,5 +1,3 @@
-//go:build full
-
 package bridge
 
 import (
@@ -54,6 +52,7 @@ func (s *site) faults() []fault {
 
 // TestE2EClientsAreServedWhileHAProxyIsDown breaks HAProxy in each way, and repairs it.
 func TestE2EClientsAreServedWhileHAProxyIsDown(t *testing.T) {
+	testutil.Slow(t)
 	s := newSite(t)
 	s.timeout = time.Second
 	for _, f := range s.faults() {
@@ -75,6 +74,7 @@ func TestE2EClientsAreServedWhileHAProxyIsDown(t *testing.T) {
 // TestE2ENothingIsLostWhenHAProxyReturns: from the bridge's first answer on, every request is answered, also while
 // HAProxy starts again.
 func TestE2ENothingIsLostWhenHAProxyReturns(t *testing.T) {
+	testutil.Slow(t)
 	s := newSite(t)
 	for _, down := range []time.Duration{400 * time.Millisecond, 2 * time.Second} {
 		s.waitAnswer(web, "lb1 "+clientIPv4)
@@ -99,6 +99,7 @@ func TestE2ENothingIsLostWhenHAProxyReturns(t *testing.T) {
 
 // TestE2EReloadsLoseNothing, whether the bridge takes one for a fault or not.
 func TestE2EReloadsLoseNothing(t *testing.T) {
+	testutil.Slow(t)
 	s := newNetwork(t)
 	s.startHAProxy("lb1", "", "-W")
 	s.startHAProxy("lb2", expectProxy)
@@ -120,6 +121,7 @@ func TestE2EReloadsLoseNothing(t *testing.T) {
 
 // TestE2EOpenConnectionsSurvive both switches: one that HAProxy has, and one that is relayed.
 func TestE2EOpenConnectionsSurvive(t *testing.T) {
+	testutil.Slow(t)
 	s := newSite(t)
 	s.serveFiles(s.lb1)
 	s.serveFiles(s.lb2)
@@ -154,6 +156,7 @@ const firewall = `table inet filter {
 
 // TestE2EFirewall: the bridge needs no port of its own, and a firewall that is reloaded cuts no connection.
 func TestE2EFirewall(t *testing.T) {
+	testutil.Slow(t)
 	s := newSite(t)
 	nft := func(rules string) {
 		cmd := exec.Command("nft", "-f", "-")
@@ -176,6 +179,7 @@ func TestE2EFirewall(t *testing.T) {
 
 // TestE2EKernelRemovesTheProgram when the bridge is killed while it is on.
 func TestE2EKernelRemovesTheProgram(t *testing.T) {
+	testutil.Slow(t)
 	s := newSite(t)
 	s.haproxyCommand("disable frontend www")
 	s.waitAnswer(web, "lb2 "+clientIPv4)
@@ -188,6 +192,7 @@ func TestE2EKernelRemovesTheProgram(t *testing.T) {
 
 // TestE2ENoCapabilitiesRemain in any thread.
 func TestE2ENoCapabilitiesRemain(t *testing.T) {
+	testutil.Slow(t)
 	s := newSite(t)
 	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", s.bridge.Process.Pid))
 	if err != nil || len(files) == 0 {
@@ -223,6 +228,7 @@ func (s *site) attach() *program {
 
 // TestAwaitClient: the program reports one client, and no other port's. It notes others without a report.
 func TestAwaitClient(t *testing.T) {
+	testutil.Slow(t)
 	s := newNetwork(t)
 	p := s.attach()
 	defer p.link.Close()
@@ -258,6 +264,7 @@ func TestAwaitClient(t *testing.T) {
 
 // TestGarbageCollection: the program stays attached as long as the bridge has it.
 func TestGarbageCollection(t *testing.T) {
+	testutil.Slow(t)
 	s := newNetwork(t)
 	p := s.attach()
 	p.setEnabled(true)
@@ -277,6 +284,7 @@ func TestGarbageCollection(t *testing.T) {
 // TestE2EWithoutTarget: clients are refused at once, and served when there is a target again. A relayed connection
 // whose target dies is reset.
 func TestE2EWithoutTarget(t *testing.T) {
+	testutil.Slow(t)
 	s := newSite(t)
 	s.serveFiles(s.lb2)
 	s.kill(s.haproxy["lb1"].process)
@@ -299,6 +307,7 @@ func TestE2EWithoutTarget(t *testing.T) {
 
 // TestE2EHTTP3 gets a refusal while HAProxy hangs, so that clients use TCP.
 func TestE2EHTTP3(t *testing.T) {
+	testutil.Slow(t)
 	s := newSite(t)
 	s.timeout = time.Second
 	var hung net.PacketConn
@@ -320,6 +329,7 @@ func TestE2EHTTP3(t *testing.T) {
 
 // TestE2EClientAddressLost: without the line for the PROXY protocol, a HAProxy is a target only if that is allowed.
 func TestE2EClientAddressLost(t *testing.T) {
+	testutil.Slow(t)
 	s := newNetwork(t)
 	s.startHAProxy("lb1", "")
 	s.startHAProxy("lb2", "")
@@ -336,6 +346,7 @@ func TestE2EClientAddressLost(t *testing.T) {
 
 // TestE2ELocalPortsRunOut: the log names the problem, and the setting of the unit prevents it.
 func TestE2ELocalPortsRunOut(t *testing.T) {
+	testutil.Slow(t)
 	s := newSite(t)
 	s.must(s.lb1.Sysctl("net.ipv4.ip_local_port_range", "40000 40099"))
 	s.kill(s.haproxy["lb1"].process)
@@ -356,6 +367,7 @@ func TestE2ELocalPortsRunOut(t *testing.T) {
 
 // TestSetupErrors say what to do.
 func TestSetupErrors(t *testing.T) {
+	testutil.Slow(t)
 	for want, err := range map[string]error{
 		"needs Linux 5.9 or newer": explainKernelError("load the program", fmt.Errorf("load program: %w", syscall.EINVAL)),
 		"this node is a witness":   Check(&config.Config{Node: config.Node{Role: config.RoleWitness}}),
@@ -370,6 +382,7 @@ func TestSetupErrors(t *testing.T) {
 
 // TestE2ERefusals: where the bridge cannot work, it ends with status 2 and says why.
 func TestE2ERefusals(t *testing.T) {
+	testutil.Slow(t)
 	s := newNetwork(t)
 	s.startHAProxy("lb1", "")
 	s.startDaemon()

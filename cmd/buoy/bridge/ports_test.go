@@ -1,5 +1,3 @@
-//go:build full
-
 package bridge
 
 import (
@@ -17,6 +15,7 @@ import (
 
 // TestE2EAllPortsAreRelayed: HAProxy also serves on a port that buoy.yaml does not name, and its clients are relayed, too.
 func TestE2EAllPortsAreRelayed(t *testing.T) {
+	testutil.Slow(t)
 	s := newNetwork(t)
 	s.ports, s.group = "80", s.newGroup()
 	s.startHAProxy("lb1", "")
@@ -47,6 +46,7 @@ func (s *site) newGroup() string {
 
 // TestE2ERetiredPortRelaysNobody removes a port from buoy.yaml, and from HAProxy at once afterwards.
 func TestE2ERetiredPortRelaysNobody(t *testing.T) {
+	testutil.Slow(t)
 	s := newNetwork(t)
 	s.ports = "80, 443, 8000, 8001"
 	s.frontends = "frontend retired\n bind :8000\nfrontend listed\n bind :8001\n"
@@ -72,6 +72,7 @@ func TestE2ERetiredPortRelaysNobody(t *testing.T) {
 
 // TestE2EPortThatHAProxyLacksKeepsTheBridgeReady: buoy.yaml names a port before HAProxy has it.
 func TestE2EPortThatHAProxyLacksKeepsTheBridgeReady(t *testing.T) {
+	testutil.Slow(t)
 	for name, isListedAtStart := range map[string]bool{"a running bridge": false, "a restarted bridge": true} {
 		t.Run(name, func(t *testing.T) {
 			s := newNetwork(t)
@@ -96,6 +97,7 @@ func TestE2EPortThatHAProxyLacksKeepsTheBridgeReady(t *testing.T) {
 
 // TestE2EBridgeThatStartsBesideADeadHAProxyRelays: another web server has taken port 80 at boot, so HAProxy has opened no port.
 func TestE2EBridgeThatStartsBesideADeadHAProxyRelays(t *testing.T) {
+	testutil.Slow(t)
 	s := newNetwork(t)
 	s.ports = "80, 443, 8000"
 	s.startHAProxy("lb2", expectProxy)
@@ -110,6 +112,7 @@ func TestE2EBridgeThatStartsBesideADeadHAProxyRelays(t *testing.T) {
 
 // TestE2EPortAtTheClientsAddressCounts: HAProxy binds a listed port only to the address at which clients arrive.
 func TestE2EPortAtTheClientsAddressCounts(t *testing.T) {
+	testutil.Slow(t)
 	s := newNetwork(t)
 	s.ports = "80, 443, 8000, 8001"
 	s.frontends = "frontend more\n bind " + anchor + ":8000\n"

@@ -1,5 +1,3 @@
-//go:build full
-
 package bridge
 
 import (
@@ -14,12 +12,15 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // TestServersAreLeftAlone: a server behind HAProxy in TCP mode gets requests of the bridge only after a change of HAProxy,
 // whether that runs here or on another machine. One that speaks first gets none again: MySQL adds up such connections for
 // months. On a busy machine, a request may be repeated.
 func TestServersAreLeftAlone(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	const times = 10
 	at, _ := startProved(t)

@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"errors"
+	"io"
 	"net"
 	"testing"
 	"time"
@@ -108,5 +109,15 @@ func TestProgress(t *testing.T) {
 		if lost != c.lost {
 			t.Errorf("%s: lost after %v, want %v", name, lost, c.lost)
 		}
+	}
+}
+
+// TestSlowClientsAreServed: one that reads nothing for many times the timeout still gets all data.
+func TestSlowClientsAreServed(t *testing.T) {
+	testutil.Slow(t)
+	client, relays, _ := blocked(t)
+	waitInfo(t, "several probes of the kernel", relays, func(i *unix.TCPInfo) bool { return i.Backoff >= 4 })
+	if n, err := io.Copy(io.Discard, client); n != manyBytes || err != nil {
+		t.Errorf("%d bytes, %v; want %d", n, err, manyBytes)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // providersOf has one configuration for each kind of provider.
@@ -59,6 +61,7 @@ func alter(t *testing.T, name string, v reflect.Value) {
 
 // TestEveryFieldIsLiveOrRefused: a reload would silently ignore a field that Changes does not have.
 func TestEveryFieldIsLiveOrRefused(t *testing.T) {
+	testutil.SlowWithRace(t)
 	texts := []string{minimal + "tls: {cert_file: /cert, key_file: /key, ca_file: /ca}"}
 	for _, provider := range providersOf {
 		texts = append(texts, strings.Replace(minimal, providersOf["digitalocean"], provider, 1))

@@ -5,11 +5,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // Each line of YAML below has one problem, at the position where. The message must have the key, what was found and
 // what is allowed.
 func TestErrorOfEveryKey(t *testing.T) {
+	testutil.SlowWithRace(t)
 	for _, test := range []struct {
 		yaml, where, message string
 	}{

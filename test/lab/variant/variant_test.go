@@ -8,13 +8,14 @@ import (
 	"strings"
 	"testing"
 
-	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 const root = "../../.."
 
 // TestEveryVariantFitsTheSource builds nothing, so a mutant that no longer applies shows at once.
 func TestEveryVariantFitsTheSource(t *testing.T) {
+	testutil.SlowWithRace(t)
 	names, used := map[string]bool{}, map[string]bool{}
 	for _, v := range slices.Concat(Mutants(), ReachMutants(), WalkMutants(), []Variant{SlowRescueMutant(), SteppedClock(), Next()}) {
 		if names[v.Name] || v.Name == "" || v.Breaks == "" || v.Scene == "" {

@@ -4,7 +4,7 @@
 //
 // The tests in wire_test.go check that each impairment works; add new ones there. Run one as root:
 //
-//	go test -tags full ./test/lab/wire -run TestCutIsOneWay
+//	BUOY_TESTS=gate go test ./test/lab/wire -run TestCutIsOneWay
 //
 // Without impairments, a frame costs two system calls and is not queued. Each direction has its own random generator, seeded from
 // the switch's seed and the two host names, so its n-th frame is treated alike in every run. A delayed frame never arrives early;

@@ -1,5 +1,3 @@
-//go:build full
-
 package wire
 
 import (
@@ -224,6 +222,7 @@ func (l *lab) ping(from, to string) time.Duration {
 }
 
 func TestHostsReachEachOther(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b", "c")
 	for _, to := range []string{"a", "b", "c"} {
 		l.echo(to)
@@ -234,6 +233,7 @@ func TestHostsReachEachOther(t *testing.T) {
 }
 
 func TestBroadcastReachesAllOthers(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b", "c")
 	a := l.listen("a")
 	everywhere := netip.IPv4Unspecified()
@@ -255,6 +255,7 @@ func TestBroadcastReachesAllOthers(t *testing.T) {
 }
 
 func TestStrangersFindEachOther(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b")
 	stranger := netip.MustParsePrefix("10.77.0.99/24") // not introduced: a asks for it
 	check(t, l.hosts["b"].AddAddress(link, stranger))
@@ -265,6 +266,7 @@ func TestStrangersFindEachOther(t *testing.T) {
 }
 
 func TestDelayIsKept(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b")
 	l.echo("b")
 	l.s.SpoilBoth(fullName("a"), fullName("b"), Line{Delay: 20 * time.Millisecond, Jitter: 5 * time.Millisecond})
@@ -278,6 +280,7 @@ func TestDelayIsKept(t *testing.T) {
 }
 
 func TestCutIsOneWay(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b", "c")
 	a, b := l.listen("a"), l.listen("b")
 	l.spoil("b", "a", Line{Cut: true})
@@ -295,6 +298,7 @@ func TestCutIsOneWay(t *testing.T) {
 }
 
 func TestConnectionSurvivesAShortCut(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b")
 	l.echo("b")
 	l.s.SpoilBoth(fullName("a"), fullName("b"), Line{Cut: true})
@@ -309,6 +313,7 @@ func TestConnectionSurvivesAShortCut(t *testing.T) {
 }
 
 func TestCutsAreListedInOrder(t *testing.T) {
+	testutil.Slow(t)
 	s := NewSwitch(1)
 	s.SpoilBoth("c", "a", Line{Cut: true})
 	s.Spoil("a", "b", Line{Cut: true})
@@ -324,6 +329,7 @@ func TestCutsAreListedInOrder(t *testing.T) {
 }
 
 func TestFullLossLosesAll(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b", "c")
 	a, b, c := l.listen("a"), l.listen("b"), l.listen("c")
 	l.spoil("a", "b", Line{Loss: 1})
@@ -334,6 +340,7 @@ func TestFullLossLosesAll(t *testing.T) {
 }
 
 func TestLossFollowsTheSeed(t *testing.T) {
+	testutil.Slow(t)
 	needRoot(t)
 	survivors := func(seed uint64, chatter bool) (got []uint64) {
 		t.Run(fmt.Sprintf("seed %d, chatter %t", seed, chatter), func(t *testing.T) {
@@ -368,6 +375,7 @@ func TestLossFollowsTheSeed(t *testing.T) {
 }
 
 func TestDuplicatesComeTwice(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b", "c")
 	a, b := l.listen("a"), l.listen("b")
 	l.spoil("a", "b", Line{Duplicate: 1})
@@ -378,6 +386,7 @@ func TestDuplicatesComeTwice(t *testing.T) {
 }
 
 func TestJitterKeepsTheOrder(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b", "c")
 	a, b, c := l.listen("a"), l.listen("b"), l.listen("c")
 	l.spoil("a", "b", Line{Delay: 5 * time.Millisecond, Jitter: 5 * time.Millisecond})
@@ -388,6 +397,7 @@ func TestJitterKeepsTheOrder(t *testing.T) {
 }
 
 func TestHealDeliversFramesUnderWay(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b", "c")
 	a, b, c := l.listen("a"), l.listen("b"), l.listen("c")
 	l.spoil("a", "b", Line{Delay: time.Hour})
@@ -398,6 +408,7 @@ func TestHealDeliversFramesUnderWay(t *testing.T) {
 }
 
 func TestCutLosesFramesUnderWay(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b", "c")
 	a, b, c := l.listen("a"), l.listen("b"), l.listen("c")
 	l.spoil("a", "b", Line{Delay: time.Hour})
@@ -409,6 +420,7 @@ func TestCutLosesFramesUnderWay(t *testing.T) {
 }
 
 func TestQueueIsBounded(t *testing.T) {
+	testutil.Slow(t)
 	s := NewSwitch(1)
 	s.Spoil("a", "b", Line{Delay: time.Hour})
 	d := s.direction("a", "b")
@@ -422,6 +434,7 @@ func TestQueueIsBounded(t *testing.T) {
 }
 
 func TestCloseIsPromptAndFinal(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b", "c")
 	a, c := l.listen("a"), l.listen("c")
 	l.spoil("a", "b", Line{Delay: time.Hour})
@@ -440,6 +453,7 @@ func TestCloseIsPromptAndFinal(t *testing.T) {
 }
 
 func TestHostIsConnectedOnce(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a")
 	if _, err := l.s.Connect(l.hosts["a"], link); err == nil {
 		t.Error("connected twice")
@@ -450,6 +464,7 @@ func TestHostIsConnectedOnce(t *testing.T) {
 }
 
 func TestSegmentsAreApartAndShareTheirLines(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a")
 	for _, short := range []string{"b", "c"} {
 		l.hosts[short] = newHost(t, short)
@@ -472,6 +487,7 @@ func TestSegmentsAreApartAndShareTheirLines(t *testing.T) {
 }
 
 func TestCarrier(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a", "b", "c")
 	a, b, c := l.listen("a"), l.listen("b"), l.listen("c")
 	running := func() bool {
@@ -501,6 +517,7 @@ func TestCarrier(t *testing.T) {
 }
 
 func TestRouteMoves(t *testing.T) {
+	testutil.Slow(t)
 	// a reaches 10.99.0.1 through b or c, which both have it.
 	l := newLab(t, 1, "a", "b", "c")
 	a := l.listen("a")
@@ -532,6 +549,7 @@ func TestRouteMoves(t *testing.T) {
 }
 
 func TestRouterForwardsBetweenVethAndSwitch(t *testing.T) {
+	testutil.Slow(t)
 	// client -- veth -- a -- switch -- b
 	l := newLab(t, 1, "a", "b")
 	client, router, b := newHost(t, "client"), l.hosts["a"], l.hosts["b"]
@@ -554,6 +572,7 @@ func TestRouterForwardsBetweenVethAndSwitch(t *testing.T) {
 }
 
 func TestChildRunsInside(t *testing.T) {
+	testutil.Slow(t)
 	l := newLab(t, 1, "a")
 	var out []byte
 	check(t, l.hosts["a"].Do(func() (err error) {
@@ -566,6 +585,7 @@ func TestChildRunsInside(t *testing.T) {
 }
 
 func TestSysctlNamesWhatIsMissing(t *testing.T) {
+	testutil.Slow(t)
 	h := newHost(t, "a")
 	if err := h.Sysctl("net.ipv4.no_such_thing", "1"); !errors.Is(err, os.ErrNotExist) {
 		t.Error("set an unknown parameter:", err)
@@ -573,6 +593,7 @@ func TestSysctlNamesWhatIsMissing(t *testing.T) {
 }
 
 func TestDoSurvivesAnEndedGoroutine(t *testing.T) {
+	testutil.Slow(t)
 	h := newHost(t, "a")
 	err := h.Do(func() error { runtime.Goexit(); return nil })
 	if !errors.Is(err, errEnded) {
@@ -581,6 +602,7 @@ func TestDoSurvivesAnEndedGoroutine(t *testing.T) {
 }
 
 func TestLeftOverHostIsReplaced(t *testing.T) {
+	testutil.Slow(t)
 	needRoot(t)
 	name := fullName("left")
 	path := filepath.Join(namespaces, name)
@@ -599,6 +621,7 @@ func TestLeftOverHostIsReplaced(t *testing.T) {
 }
 
 func TestNoThreadStaysInside(t *testing.T) {
+	testutil.Slow(t)
 	h := newHost(t, "a")
 	var inside string
 	check(t, h.Do(func() (err error) {
@@ -621,12 +644,14 @@ func TestNoThreadStaysInside(t *testing.T) {
 // BenchmarkSwitch measures a round trip of a small datagram between two hosts; what the
 // switch adds to one way is half its excess over BenchmarkVeth.
 func BenchmarkSwitch(b *testing.B) {
+	testutil.Slow(b)
 	l := newLab(b, 1, "a", "b")
 	pingPong(b, l.listen("a"), l.listen("b"))
 }
 
 // BenchmarkSpoiledSwitch makes every draw, but neither loses nor delays.
 func BenchmarkSpoiledSwitch(b *testing.B) {
+	testutil.Slow(b)
 	l := newLab(b, 1, "a", "b")
 	l.s.SpoilBoth(fullName("a"), fullName("b"), Line{Loss: 1e-18})
 	pingPong(b, l.listen("a"), l.listen("b"))
@@ -634,6 +659,7 @@ func BenchmarkSpoiledSwitch(b *testing.B) {
 
 // BenchmarkVeth is the same without a switch.
 func BenchmarkVeth(b *testing.B) {
+	testutil.Slow(b)
 	x, y := newHost(b, "a"), newHost(b, "b")
 	check(b, Veth(x, link, y, link))
 	check(b, x.AddAddress(link, netip.PrefixFrom(addressOf("a"), 24)))
