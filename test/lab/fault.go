@@ -51,11 +51,8 @@ type Fault struct {
 	Hold time.Duration
 	// Long is how long it may last beyond what others do, for one that goes through many
 	// rounds.
-	Long time.Duration
-	// Touches is what it affects: two faults that touch the same thing do not go
-	// together. Alone goes with no other.
-	Touches []string
-	Begin   func(ctx context.Context, s *Scene) error
+	Long  time.Duration
+	Begin func(ctx context.Context, s *Scene) error
 	// End undoes what Begin did; nil if nothing is to be undone.
 	End func(ctx context.Context, s *Scene) error
 }

@@ -17,31 +17,18 @@ import (
 // Faults are all that the lab knows, in the order in which `make lab` goes through them.
 func Faults() []Fault {
 	return slices.Concat(
-		touching(haproxyFaults(), "haproxy"),
-		touching(daemonFaults(), "daemon"),
-		touching(plannedFaults(), Alone),
+		haproxyFaults(),
+		daemonFaults(),
+		plannedFaults(),
 		pausedFaults(),
-		touching(networkFaults(), "network"),
-		touching(roughFaults(), "network"),
-		touching(machineFaults(), "machine"),
-		touching(blockedFaults(), "clients"),
-		touching(cloudFaults(), "cloud", "haproxy", "daemon", "clients"),
-		touching(membershipFaults(), Alone),
-		touching(growthFaults(), Alone),
+		networkFaults(),
+		roughFaults(),
+		machineFaults(),
+		blockedFaults(),
+		cloudFaults(),
+		membershipFaults(),
+		growthFaults(),
 	)
-}
-
-// Alone is the entry in Fault.Touches for a fault that must not be combined with any other fault.
-const Alone = "everything"
-
-// touching sets what the faults affect, except for those that set it themselves.
-func touching(faults []Fault, what ...string) []Fault {
-	for i := range faults {
-		if faults[i].Touches == nil {
-			faults[i].Touches = what
-		}
-	}
-	return faults
 }
 
 // FindFault returns the fault with that key.
@@ -168,9 +155,8 @@ func daemonFaults() []Fault {
 		},
 		{
 			Key: "daemon-killed-asking", Title: "daemon killed (-9) while it asks the cloud", Own: true, Moves: true,
-			Touches: []string{"daemon", "haproxy", "cloud"},
-			Note:    "Its HAProxy is dead, so no client is served. The next leader waits until the ticket of the killed daemon has expired.",
-			Begin:   killAsking,
+			Note:  "Its HAProxy is dead, so no client is served. The next leader waits until the ticket of the killed daemon has expired.",
+			Begin: killAsking,
 			End: func(ctx context.Context, s *Scene) error {
 				return errors.Join(s.leaderBeside(s.Victim).StartDaemon(ctx), s.Victim.StartHAProxy(ctx))
 			},
@@ -194,7 +180,7 @@ func daemonFaults() []Fault {
 			},
 		},
 		{
-			Key: "all-killed", Title: "all daemons killed at once (-9)", Touches: []string{Alone}, Hold: time.Second,
+			Key: "all-killed", Title: "all daemons killed at once (-9)", Hold: time.Second,
 			Begin: func(ctx context.Context, s *Scene) error {
 				for _, b := range s.Balancers {
 					b.KillDaemon()

@@ -60,7 +60,7 @@ func (k blockage) once(key, title string) Fault {
 // address again.
 func (k blockage) twice(key, title string) Fault {
 	f := k.once(key, title)
-	f.Touches, f.Long = []string{Alone}, 2*rescueBound
+	f.Long = 2 * rescueBound
 	f.End = func(ctx context.Context, s *Scene) error {
 		if err := k.repairAfterRescue(ctx, s.Victim); err != nil {
 			return err

@@ -31,7 +31,7 @@ func machineFaults() []Fault {
 			},
 		},
 		{
-			Key: "disk-full", Title: "holder's data disk full", Touches: []string{"disk", "daemon"}, Hold: 5 * time.Second,
+			Key: "disk-full", Title: "holder's data disk full", Hold: 5 * time.Second,
 			Begin: func(_ context.Context, s *Scene) error {
 				// It may stay the leader, which needs no disk while nothing happens, or not.
 				s.Note("disk of "+s.Victim.Name+" full", Cause{MayMove: true})
@@ -45,7 +45,6 @@ func machineFaults() []Fault {
 		},
 		{
 			Key: "disk-full-failover", Title: "holder's data disk full, and its HAProxy killed", Moves: true,
-			Touches: []string{"disk", "daemon", "haproxy"},
 			Begin: func(_ context.Context, s *Scene) error {
 				s.Note("disk of "+s.Victim.Name+" full", Cause{MayMove: true})
 				err := s.Victim.disk.fill()

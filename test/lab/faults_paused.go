@@ -25,7 +25,7 @@ const longestPauses = 4 * time.Minute
 func pausedFaults() []Fault {
 	return []Fault{{
 		Key: "paused", Title: "leader's daemon frozen (SIGSTOP) in the middle of a move, 18 times, for 0.1 to 5 s",
-		Touches: []string{Alone}, Hold: time.Second, Long: longestPauses + 2*settleTimeout,
+		Hold: time.Second, Long: longestPauses + 2*settleTimeout,
 		Begin: func(ctx context.Context, s *Scene) error {
 			pauses := s.opts.Pauses
 			if pauses == nil {

@@ -2,7 +2,6 @@ package lab
 
 import (
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -84,50 +83,6 @@ func TestEveryMutantHasItsPlay(t *testing.T) {
 		if !slices.Contains(names, name) {
 			t.Errorf("a play for %s, which does not exist", name)
 		}
-	}
-}
-
-// A chaos run can be repeated: the same seed draws the same faults, and no two that get
-// in one another's way.
-func TestDrawIsTheSeeds(t *testing.T) {
-	keys := func(seed uint64) (out []string) {
-		r := rand.New(rand.NewPCG(seed, 0))
-		for range 200 {
-			drawn := draw(r, true)
-			if len(drawn) == 2 && slices.Contains(drawn[0].Touches, "network") {
-				t.Errorf("%s ends before the network of %s is whole", drawn[1].Key, drawn[0].Key)
-			}
-			if len(drawn) == 2 && conflict(drawn[0], drawn[1]) {
-				t.Errorf("%s goes with %s", drawn[0].Key, drawn[1].Key)
-			}
-			for _, f := range drawn {
-				out = append(out, f.Key)
-			}
-		}
-		return out
-	}
-	if !slices.Equal(keys(1), keys(1)) {
-		t.Error("a seed draws now this, now that")
-	}
-	if slices.Equal(keys(1), keys(2)) {
-		t.Error("two seeds draw the same")
-	}
-}
-
-func TestRandomPauses(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
-	short := 0
-	for range 1000 {
-		d := randomPause(r)
-		if d < 100*time.Millisecond || d > time.Minute {
-			t.Fatalf("a pause of %v", d)
-		}
-		if d < time.Second {
-			short++
-		}
-	}
-	if short < 250 || short > 450 { // 36 %
-		t.Errorf("%d of 1000 are below a second", short)
 	}
 }
 

@@ -35,7 +35,7 @@ func root() *cobra.Command {
 	c.PersistentFlags().StringVar(&f.root, "root", ".", "folder of buoy's source, to build variants from")
 	c.PersistentFlags().Uint64Var(&f.seed, "seed", 0, "random seed (0: from the clock)")
 	c.PersistentFlags().StringVar(&f.keep, "keep", "lab-failures", "folder for the record of a run that fails")
-	c.AddCommand(runCommand(f), chaosCommand(f), loadCommand(f), mutantsCommand(f), outsideCommand(f), listCommand(), checkCommand())
+	c.AddCommand(runCommand(f), loadCommand(f), mutantsCommand(f), outsideCommand(f), listCommand(), checkCommand())
 	c.AddCommand(benchCommand(f), costsCommand(f), reportCommand())
 	c.AddCommand(clientCommand(), spinCommand(), holdCommand(), floodCommand())
 	return c
@@ -197,21 +197,6 @@ func loadCommand(f *flags) *cobra.Command {
 		},
 	}
 	c.Flags().DurationVar(&total, "for", total, "how long")
-	return c
-}
-
-func chaosCommand(f *flags) *cobra.Command {
-	total := 30 * time.Minute
-	var pair bool
-	c := &cobra.Command{
-		Use: "chaos", Short: "Cause random faults, up to two at a time, and judge the result", Args: cobra.NoArgs,
-		Example: "  buoy-lab chaos --for 10m --seed 42",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Chaos(ctx, total, pair) })
-		},
-	}
-	c.Flags().DurationVar(&total, "for", total, "how long")
-	c.Flags().BoolVar(&pair, "pair", false, "two balancers that are a pair, instead of three or five")
 	return c
 }
 
