@@ -35,9 +35,9 @@ func root() *cobra.Command {
 	c.PersistentFlags().StringVar(&f.root, "root", ".", "folder of buoy's source, to build variants from")
 	c.PersistentFlags().Uint64Var(&f.seed, "seed", 0, "random seed (0: from the clock)")
 	c.PersistentFlags().StringVar(&f.keep, "keep", "lab-failures", "folder for the record of a run that fails")
-	c.AddCommand(runCommand(f), loadCommand(f), mutantsCommand(f), outsideCommand(f), listCommand(), checkCommand())
+	c.AddCommand(runCommand(f), mutantsCommand(f), outsideCommand(f), listCommand(), checkCommand())
 	c.AddCommand(benchCommand(f), costsCommand(f), reportCommand())
-	c.AddCommand(clientCommand(), spinCommand(), holdCommand(), floodCommand())
+	c.AddCommand(clientCommand(), spinCommand(), holdCommand())
 	return c
 }
 
@@ -179,25 +179,6 @@ func spinCommand() *cobra.Command {
 		Use: "spin LOOPS", Hidden: true, Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return lab.Spin(args[0]) },
 	}
-}
-
-func floodCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "flood", Hidden: true, Args: cobra.NoArgs,
-		Run: func(cmd *cobra.Command, _ []string) { lab.Flood(cmd.Context(), cmd.OutOrStdout()) },
-	}
-}
-
-func loadCommand(f *flags) *cobra.Command {
-	total := 30 * time.Minute
-	c := &cobra.Command{
-		Use: "load", Short: "Keep HAProxy and all cores busy, reload HAProxy, and fail if the address moves", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Load(ctx, total) })
-		},
-	}
-	c.Flags().DurationVar(&total, "for", total, "how long")
-	return c
 }
 
 func outsideCommand(f *flags) *cobra.Command {
