@@ -3,7 +3,6 @@ package lab
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,36 +20,9 @@ const (
 	clientsPerSecond = 10
 )
 
-// Costs measures only the table of costs, for b.Quiet in each row. It replaces that table in the results and the report of an
-// earlier benchmark.
-func (l *Lab) Costs(ctx context.Context, b Bench) error {
-	if b.Quiet <= 0 {
-		return usagef("found %v to watch; allowed: more than 0", b.Quiet)
-	}
-	c, err := l.newContest(ctx, b)
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	file := filepath.Join(b.Docs, "results.json")
-	earlier, err := report.Load(file)
-	if err != nil {
-		return err
-	}
-	if err := c.measureCosts(ctx); err != nil {
-		return err
-	}
-	earlier.Costs, earlier.CostsDate, earlier.CostsVersion = c.results.Costs, c.results.CostsDate, c.results.CostsVersion
-	if err := earlier.Save(file); err != nil {
-		return err
-	}
-	return Publish(earlier, b.Docs)
-}
-
 // measureCosts measures what each contestant costs: buoy with and without the bridge, and keepalived with and without the script
 // that asks the monitor URL.
 func (c *contest) measureCosts(ctx context.Context) error {
-	c.results.CostsDate, c.results.CostsVersion = c.results.Date, c.results.Version
 	c.lab.printLine("\n%-44s %7s %7s %10s %13s", "COSTS", "HOLDER", "STANDBY", "OWN MEMORY", "PROGRAM FILES")
 	for _, one := range c.contestants {
 		setups := []contestant{one}

@@ -50,20 +50,6 @@ func formatBenchCommand(cmd *cobra.Command) string {
 	return fmt.Sprintf("make bench ARGS='%s'", strings.Join(args, " "))
 }
 
-func costsCommand(f *flags) *cobra.Command {
-	b := lab.Bench{}
-	c := &cobra.Command{
-		Use: "costs", Short: "Measure only the benchmark's table of costs, and replace it in the report", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return inside(cmd, f, func(ctx context.Context, l *lab.Lab) error { return l.Costs(ctx, b) })
-		},
-	}
-	c.Flags().StringVar(&b.Docs, "docs", "docs", "folder of benchmarks.md and results.json")
-	c.Flags().StringVar(&b.Version, "buoy-version", "", "what to call the daemon under test")
-	c.Flags().DurationVar(&b.Quiet, "quiet", 20*time.Second, "how long to watch for each row")
-	return c
-}
-
 func reportCommand() *cobra.Command {
 	var docs string
 	c := &cobra.Command{

@@ -36,7 +36,7 @@ func root() *cobra.Command {
 	c.PersistentFlags().Uint64Var(&f.seed, "seed", 0, "random seed (0: from the clock)")
 	c.PersistentFlags().StringVar(&f.keep, "keep", "lab-failures", "folder for the record of a run that fails")
 	c.AddCommand(runCommand(f), mutantsCommand(f), outsideCommand(f), listCommand(), checkCommand())
-	c.AddCommand(benchCommand(f), costsCommand(f), reportCommand())
+	c.AddCommand(benchCommand(f), reportCommand())
 	c.AddCommand(clientCommand(), spinCommand(), holdCommand())
 	return c
 }

@@ -54,8 +54,8 @@ func costs(r Results) []byte {
 			fmt.Sprintf("%.0f MB", c.HolderMB), fmt.Sprintf("%.0f MB", c.HolderFilesMB))
 	}
 	b := bytes.NewBuffer(g.bytes())
-	if !r.CostsDate.IsZero() {
-		fmt.Fprintf(b, "\nMeasured on %s. `make costs` measures only this table.\n", r.CostsDate.UTC().Format(time.DateOnly))
+	if len(r.Costs) > 0 {
+		fmt.Fprintf(b, "\nMeasured on %s by `%s`.\n", r.Date.UTC().Format(time.DateOnly), r.Command)
 	}
 	return b.Bytes()
 }

@@ -98,8 +98,7 @@ func sample() Results {
 			{"floor", "8 busy loops on 2 cores", 90, 325, 4400, 210, 1450},
 			{"tuned", "8 busy loops on 2 cores", 600, 1, 29000, 4, 400},
 		},
-		Costs:     []Cost{{"buoy", 20, 1.21, 0.7, 11, 22}, {"tuned", 20, 0.14, 0.05, 3, 9}},
-		CostsDate: time.Date(2027, 1, 2, 3, 4, 5, 0, time.UTC), CostsVersion: "v0.2.0",
+		Costs: []Cost{{"buoy", 20, 1.21, 0.7, 11, 22}, {"tuned", 20, 0.14, 0.05, 3, 9}},
 	}
 }
 

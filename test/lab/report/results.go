@@ -30,9 +30,6 @@ type Results struct {
 	Cells    []Cell   `json:"cells"`
 	Quiet    []Quiet  `json:"quiet"`
 	Costs    []Cost   `json:"costs"`
-	// CostsDate and CostsVersion say when and with which buoy the costs were measured, which can be done without the rest.
-	CostsDate    time.Time `json:"costs_date,omitzero"`
-	CostsVersion string    `json:"costs_version,omitempty"`
 }
 
 // Machine is what the run ran on. What is empty or zero is not printed.
