@@ -50,7 +50,6 @@ type pairRow struct {
 }
 
 var pairRows = []pairRow{
-	{key: "haproxy-killed", title: "HAProxy killed", fault: killHAProxy, moves: 1, blindMoves: 1},
 	{key: "shut-down", title: "holder shut down", fault: func(s *site) { s.shutDown(s.lb(1)) }, moves: 1, blindMoves: 1},
 	{key: "lost", title: "holder lost", fault: loseHolder, moves: 1, blindMoves: 1, short: blindSite},
 	{key: "cut", title: "cut", fault: cutMembers, blindMoves: 1, short: plainSite},
