@@ -18,8 +18,8 @@ const Newest = "276f2a10"
 // Outdated is the last release of generation 0, which is too old to share a cluster with this build.
 const Outdated = "53f69bba"
 
-// Recent has the releases whose exported Go names must keep working, the oldest first. .ci/apidiff and .ci/compile read this
-// line and those of the constants.
+// Recent has the releases whose exported Go names must keep working, the oldest first. .ci/apidiff and the script fetch read
+// this line and those of the constants.
 var Recent = []string{"a58a723a", "3d78780b", "6b61ff2a", "b4dc09c3", Newest}
 
 // All has the commit of each release, the oldest first. Tests fail until a new entry has its data directory in
