@@ -3,7 +3,6 @@
 package systemd
 
 import (
-	"os"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -15,10 +14,7 @@ import (
 
 // TestBridge enables the bridge as docs/bridge.md says, and stops HAProxy on lb1, to which clients still connect.
 func TestBridge(t *testing.T) {
-	root := os.Getenv("BUOY_SYSTEMD")
-	if root == "" {
-		t.Skip("run it with: make systemd")
-	}
+	root := requireImage(t)
 	sweepGroups(t)
 	r := readReadme(t)
 	cloud := newCloud(t)

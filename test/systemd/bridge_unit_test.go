@@ -3,7 +3,6 @@
 package systemd
 
 import (
-	"os"
 	"strings"
 	"testing"
 )
@@ -15,10 +14,7 @@ const bridgeState = "systemctl show --property Result,NRestarts,ActiveState,SubS
 
 // TestBridgeUnit is the life of buoy-bridge.service on one machine.
 func TestBridgeUnit(t *testing.T) {
-	root := os.Getenv("BUOY_SYSTEMD")
-	if root == "" {
-		t.Skip("run it with: make systemd")
-	}
+	root := requireImage(t)
 	sweepGroups(t)
 	r := readReadme(t)
 	newCloud(t)

@@ -57,13 +57,13 @@ type containerScene struct {
 }
 
 func TestContainersOnDigitalOcean(t *testing.T) {
-	s := newDockerScene(t)
+	s := newScene(t)
 	s.bootOnDigitalOcean(cloudLatency)
 	(&containerScene{scene: s}).followPage()
 }
 
 func TestContainersOnLayer2(t *testing.T) {
-	s := newDockerScene(t)
+	s := newScene(t)
 	s.bootOnLayer2()
 	(&containerScene{scene: s, isLayer2: true}).followPage()
 }

@@ -2,8 +2,18 @@
 // service. Each machine is a Debian 13 that a real systemd boots in separate namespaces. The test process provides the network,
 // the cloud's API and metadata service, and the backend. The machines end with that process, even if it is killed.
 //
-//	make systemd ONLY=TestBridge  # as root
+//	make -C test machines ONLY=TestBridge  # as root; ONLY is a regular expression
+//	make -C test machines SET=histories
 //
-// Tests named TestHistory…, TestLosses… or TestDrill… run in `make histories` instead, which takes ONLY too. To add a test, copy
-// TestSetupOnDigitalOcean. machine_test.go has the helpers that run commands.
+// The beginning of a test's name says which set it is in:
+//
+//	histories   TestHistory…, TestLosses…, TestDrill…
+//	migration   TestMigration…
+//	recipes     TestRecipes…, TestLetsEncrypt…
+//	containers  TestContainers…
+//	systemd     all others
+//	gate        TestGate…, which are in systemd too
+//
+// TestFigures… are in no set: test/measure runs them. To add a test, copy TestSetupOnDigitalOcean. machine_test.go has the helpers
+// that run commands.
 package systemd

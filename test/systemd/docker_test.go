@@ -8,19 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"testing"
 )
-
-// newDockerScene returns a scene without machines, whose image has Debian's Docker.
-func newDockerScene(t *testing.T) *scene {
-	t.Helper()
-	root := os.Getenv("BUOY_CONTAINERS")
-	if root == "" {
-		t.Skip("run it with: make containers")
-	}
-	sweepGroups(t)
-	return &scene{t: t, root: root}
-}
 
 // startDocker leaves the machine with a Docker daemon and an image of HAProxy. That image is made of the installed program,
 // and has the user, the command and the stop signal of the official image.

@@ -20,11 +20,7 @@ import (
 
 // TestLetsEncrypt follows docs/https.md on three balancers with the bridge, with Pebble in the place of Let's Encrypt.
 func TestLetsEncrypt(t *testing.T) {
-	root := os.Getenv("BUOY_RECIPES") // where to boot from
-	if root == "" {
-		t.Skip("run it with: make recipes")
-	}
-	t.Setenv("BUOY_SYSTEMD", root)
+	root := requireImage(t)
 	s, _ := onDigitalOcean(t, time.Second)
 	ca := startPebble(t, root)
 	for _, m := range s.machines {

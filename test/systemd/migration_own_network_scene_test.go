@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -55,10 +54,7 @@ while (my $client = $server->accept) {
 // prepareOwnNetwork boots the machines. addresses are as in keepalived.conf, which only root can read. HAProxy is bound to them.
 func prepareOwnNetwork(t *testing.T, addresses ...string) *ownNetwork {
 	t.Helper()
-	root := os.Getenv("BUOY_MIGRATION")
-	if root == "" {
-		t.Skip("run it with: make migration")
-	}
+	root := requireImage(t)
 	sweepGroups(t)
 	newNetwork(t)
 	runOnHost(t, "sh", "-ec", `ip address add 10.115.0.1/24 dev vpc; ip address add fd00::1/64 dev vpc nodad

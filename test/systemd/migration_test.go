@@ -61,10 +61,7 @@ cat <&3
 // keepalived.conf of lb1, which has the address.
 func prepareMigration(t *testing.T, conf string) (*guide, *dotest.Server) {
 	t.Helper()
-	root := os.Getenv("BUOY_MIGRATION") // where to boot from
-	if root == "" {
-		t.Skip("run it with: make migration")
-	}
+	root := requireImage(t)
 	sweepGroups(t)
 	cloud := newCloud(t)
 	certificate := serveAPI(t, router, cloud.API())

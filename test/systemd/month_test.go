@@ -30,7 +30,9 @@ const endsIn = 300 * time.Millisecond
 
 // The months on machines that `buoy setup` has set up. Only drains and reboots of the holder may move the address, and
 // requests may fail only while HAProxy is down. On an own network, docs/layer2.md names further moves.
-func TestMonthOnDigitalOcean(t *testing.T) {
+//
+// The gate runs this month, because it has the README's installation and an upgrade.
+func TestGateMonthOnDigitalOcean(t *testing.T) {
 	s, _ := onDigitalOcean(t, 5*time.Second)
 	s.setUp()
 	s.month()

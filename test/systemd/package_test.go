@@ -122,10 +122,7 @@ func (m *machine) installWithoutPackage(r readme, secret string) {
 
 // TestRPM has the same scripts do their work for rpm, which calls them in its own way.
 func TestRPM(t *testing.T) {
-	root := os.Getenv("BUOY_SYSTEMD")
-	if root == "" {
-		t.Skip("run it with: make systemd")
-	}
+	root := requireImage(t)
 	const want = `installed: etc/buoy etc/buoy/buoy.yaml etc/needrestart/conf.d/buoy.conf usr/bin/buoy
 # edited
 upgraded: etc/buoy etc/buoy/buoy.yaml etc/buoy/secret etc/needrestart/conf.d/buoy.conf etc/systemd/system/multi-user.target.wants/buoy.service usr/bin/buoy

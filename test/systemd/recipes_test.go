@@ -17,10 +17,7 @@ import (
 // TestRecipes sets up a balancer with each of the recipes in examples/: lb1 with Puppet, lb2 with
 // Ansible, lb3 with cloud-init. By their configurations alone the three form a cluster.
 func TestRecipes(t *testing.T) {
-	root := os.Getenv("BUOY_RECIPES") // where to boot from
-	if root == "" {
-		t.Skip("run it with: make recipes")
-	}
+	root := requireImage(t)
 	sweepGroups(t)
 	cloud := newCloud(t)
 	secret, err := exec.Command("bin/buoy", "keygen").Output()

@@ -20,13 +20,9 @@ import (
 
 const token = "dop_v1_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
-// TestService is the life of three balancers whose daemons systemd runs. `make systemd` says in
-// BUOY_SYSTEMD where to boot from.
+// TestService is the life of three balancers whose daemons systemd runs.
 func TestService(t *testing.T) {
-	root := os.Getenv("BUOY_SYSTEMD")
-	if root == "" {
-		t.Skip("run it with: make systemd")
-	}
+	root := requireImage(t)
 	sweepGroups(t)
 	r := readReadme(t)
 	cloud := newCloud(t)

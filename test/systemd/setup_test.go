@@ -96,14 +96,21 @@ type scene struct {
 	beforeJoin func(m *machine, code string) // may be nil
 }
 
-// newScene returns a scene without machines. It skips the test unless BUOY_SYSTEMD names an image to boot, which the make targets
-// provide.
-func newScene(t *testing.T) *scene {
+// requireImage returns the folder that the machines boot from. It skips the test unless the script run or test/measure has named
+// that folder in BUOY_SYSTEMD.
+func requireImage(t *testing.T) string {
 	t.Helper()
 	root := os.Getenv("BUOY_SYSTEMD")
 	if root == "" {
-		t.Skip("run it with: make systemd")
+		t.Skip("run it with: make -C test machines ONLY=" + t.Name())
 	}
+	return root
+}
+
+// newScene returns a scene without machines.
+func newScene(t *testing.T) *scene {
+	t.Helper()
+	root := requireImage(t)
 	sweepGroups(t)
 	return &scene{t: t, root: root}
 }

@@ -3,7 +3,6 @@
 package systemd
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,10 +14,7 @@ import (
 // TestUpgradeWithoutTerminal upgrades from each release as tools do, which answer no question. In the debs of the
 // first three releases, the files in /etc are conffiles.
 func TestUpgradeWithoutTerminal(t *testing.T) {
-	root := os.Getenv("BUOY_SYSTEMD")
-	if root == "" {
-		t.Skip("run it with: make systemd")
-	}
+	root := requireImage(t)
 	sweepGroups(t)
 	newCloud(t)
 	r, secret := readReadme(t), newSecret(t)
