@@ -2,7 +2,7 @@
 // EC2, and Amazon's ec2-metadata-mock. It runs three daemons with HAProxy, in a network namespace that has only a loopback
 // interface. A proxy in front of moto records the requests, so no count relies on buoy's own reports.
 //
-//	make aws ARGS=-test.run=TestDoctorNamesAWrongSecret  # installs both emulators
+//	make -C test aws ARGS=-test.run=TestDoctorNamesAWrongSecret  # installs both emulators
 //
 // To add a test, copy one from aws_test.go. The recipe in examples/aws-private is tested here too, with the real AWS CLI;
 // corrected_moto.py fixes moto's handling of private addresses and routes.

@@ -19,19 +19,19 @@ import (
 // vpc holds the instances' private addresses. It lies in the default VPC of EC2 and of moto.
 const vpc = "172.31.0.0/24"
 
-// requireNamespace ends the test unless `make aws` runs it, and then makes the private addresses local. A machine's real
+// requireNamespace ends the test unless `make -C test aws` runs it, and then makes the private addresses local. A machine's real
 // network is refused, because there a daemon that ignored its URLs would reach a real metadata service or API.
 func requireNamespace(t *testing.T) {
 	t.Helper()
 	if os.Getenv("BUOY_MOTO") == "" {
-		t.Skip("run it with: make aws")
+		t.Skip("run it with: make -C test aws")
 	}
 	interfaces, err := net.Interfaces()
 	must(t, err)
 	for _, i := range interfaces {
 		// Some kernels put tunnel devices into each new namespace, which are down.
 		if i.Flags&net.FlagUp != 0 && i.Flags&net.FlagLoopback == 0 {
-			t.Fatalf("this network has the interface %s; run the test with: make aws", i.Name)
+			t.Fatalf("this network has the interface %s; run the test with: make -C test aws", i.Name)
 		}
 	}
 	for _, command := range []string{"link set lo up", "address replace " + vpc + " dev lo", "address replace " + routedIP + " dev lo"} {

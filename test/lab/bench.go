@@ -18,7 +18,7 @@ import (
 	"github.com/buoy-lb/buoy/test/releases"
 )
 
-// Bench says what `make bench` measures.
+// Bench says what `buoy-lab bench` measures.
 type Bench struct {
 	// Trials is how often each of the main faults is tried. All other faults get a sixth of that.
 	Trials  int

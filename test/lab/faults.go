@@ -14,7 +14,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/clock"
 )
 
-// Faults are all that the lab knows, in the order in which `make lab` goes through them.
+// Faults are all that the lab knows, in the order in which `buoy-lab run` goes through them.
 func Faults() []Fault {
 	return slices.Concat(
 		haproxyFaults(),

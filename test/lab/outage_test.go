@@ -50,7 +50,7 @@ func value(v *float64) float64 {
 	return *v
 }
 
-// `make lab` promises every fault once.
+// `buoy-lab run` promises every fault once.
 func TestPartsLeaveNoFaultOut(t *testing.T) {
 	seen := map[string]bool{}
 	for _, p := range append(Parts(), ShortParts()...) {

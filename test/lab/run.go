@@ -49,7 +49,7 @@ type Part struct {
 	Upgrade bool
 }
 
-// Parts are what `make lab` runs: every fault once.
+// Parts are what `buoy-lab run` runs: every fault once.
 func Parts() []Part {
 	lan := Options{Balancers: 3, Assign: 200 * time.Millisecond}
 	wan, one, two, witness, five, seven, growing := lan, lan, lan, lan, lan, lan, lan
@@ -104,7 +104,7 @@ func upgrades(faults ...string) Part {
 	return Part{Name: "the previous release, upgraded and back", Options: o, Faults: faults, Upgrade: true}
 }
 
-// ShortParts are what `make check-release` runs: one fault of each kind.
+// ShortParts are what the release check runs: one fault of each kind.
 func ShortParts() []Part {
 	lan := Options{Balancers: 3, Assign: 200 * time.Millisecond}
 	return []Part{{Name: "three balancers", Options: lan, Faults: []string{

@@ -46,7 +46,7 @@ func TestFiguresOfFailovers(t *testing.T) {
 	s.applySetupAdvice()
 	s.keepFiles("bridged")
 	s.measureTable(&figures, failoverTable{
-		command: "make failovers ONLY=Failovers", cloud: 3 * time.Second, samples: 5,
+		command: "make -C test measure TABLE=failovers", cloud: 3 * time.Second, samples: 5,
 		systems: []failoverSystem{
 			{"buoy with the bridge", func(s *failoverScene) { s.startBuoy("bridged") }},
 			buoyFromSetup, defaultKeepalived, tolerantKeepalived,
@@ -68,7 +68,7 @@ func TestFiguresOfOwnNetwork(t *testing.T) {
 	s := installOnOwnNetwork(t)
 	runOnAll(s.balancers, unitWith("haproxy", "Restart=no")) // Otherwise buoy waits for the restart, as in TestFiguresOfFailovers.
 	s.measureTable(&figures, failoverTable{
-		command: "make failovers ONLY=OwnNetwork", samples: 5,
+		command: "make -C test measure TABLE=own-network", samples: 5,
 		systems: []failoverSystem{buoyFromSetup, defaultKeepalived, tolerantKeepalived},
 		faults: []failoverFault{
 			{
@@ -95,7 +95,7 @@ func TestFiguresOfTimers(t *testing.T) {
 	figures := beginFailoverFigures(t)
 	s := installFailoverSystems(newScene(t))
 	s.measureTable(&figures, failoverTable{
-		command: "make failovers ONLY=Timers", cloud: time.Second, samples: 5,
+		command: "make -C test measure TABLE=timers", cloud: time.Second, samples: 5,
 		systems: []failoverSystem{
 			buoyFromSetup,
 			{"buoy with `lan`", func(s *failoverScene) { s.startBuoy("lan") }},
@@ -187,7 +187,7 @@ func TestFiguresOfSlowDisks(t *testing.T) {
 		}
 	}
 	s.measureTable(&figures, failoverTable{
-		command: "make failovers ONLY=SlowDisks", cloud: time.Second, samples: 3,
+		command: "make -C test measure TABLE=slow-disks", cloud: time.Second, samples: 3,
 		systems: []failoverSystem{
 			{"buoy, 100 ms per fsync", startBuoyWith(100 * time.Millisecond)},
 			{"buoy, 250 ms per fsync", startBuoyWith(250 * time.Millisecond)},
@@ -224,7 +224,7 @@ func TestFiguresOfStoppedServer(t *testing.T) {
 	runOnAll(s.machines, `sed -i 's/^\tmonitor-uri .*/&\n\tmonitor fail if { nbsrv(app) lt 1 }/' /etc/haproxy/haproxy.cfg`)
 	s.keepFiles("monitored")
 	s.measureTable(&figures, failoverTable{
-		command: "make failovers ONLY=StoppedServer", cloud: cloudTime, samples: 5,
+		command: "make -C test measure TABLE=stopped-server", cloud: cloudTime, samples: 5,
 		systems: []failoverSystem{
 			buoyFromSetup,
 			{"keepalived with `monitor fail`", func(s *failoverScene) { s.startKeepalived("monitored", lab.Tuned.Advert) }},

@@ -73,9 +73,7 @@ func signalWorker(signal unix.Signal) func(*machine) {
 // beginFailoverFigures returns figures that say only when and where they are measured.
 func beginFailoverFigures(t *testing.T) report.Failovers {
 	t.Helper()
-	if os.Getenv("BUOY_FAILOVERS") == "" {
-		t.Skip("run it with: make failovers")
-	}
+	requireMeasuring(t)
 	figures := report.Failovers{Date: time.Now().UTC(), Machine: report.Machine{Cores: runtime.NumCPU()}}
 	if _, err := fmt.Sscan(string(read(t, "/proc/loadavg")), &figures.Machine.Load1); err != nil {
 		t.Fatal(err)

@@ -17,11 +17,17 @@ import (
 	"github.com/buoy-lb/buoy/test/lab/report"
 )
 
+// requireMeasuring skips the test unless test/measure runs it. A measurement needs an idle machine, and may rewrite the manual.
+func requireMeasuring(t *testing.T) {
+	t.Helper()
+	if os.Getenv("BUOY_TESTS") != "figures" {
+		t.Skip("run it with: make -C test measure")
+	}
+}
+
 // TestFiguresOfAMonth measures what clients notice of an ordinary month, and writes the table into docs/benchmarks.md.
 func TestFiguresOfAMonth(t *testing.T) {
-	if os.Getenv("BUOY_MONTH") == "" {
-		t.Skip("run it with: make month")
-	}
+	requireMeasuring(t)
 	load, _, _ := strings.Cut(string(read(t, "/proc/loadavg")), " ")
 	s, _ := onDigitalOcean(t, 5*time.Second)
 	s.setUp()
@@ -34,7 +40,7 @@ func TestFiguresOfAMonth(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "| %s | %d | %d ms | %d | %d |\n", r.operation, r.failed, r.gap.Round(time.Millisecond).Milliseconds(), r.moves, cut)
 	}
-	fmt.Fprintf(&b, "\nMeasured on %s on %d cores, load %s, by `make month`.\n",
+	fmt.Fprintf(&b, "\nMeasured on %s on %d cores, load %s, by `make -C test measure TABLE=month`.\n",
 		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), load)
 	t.Logf("\n%s", &b)
 	publish(t, "docs/benchmarks.md", "month", b.Bytes())

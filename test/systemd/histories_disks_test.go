@@ -16,7 +16,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// The tests of this file have slow disks on all members. `make failovers` measures how long the failovers take.
+// The tests of this file have slow disks on all members. TestFiguresOfSlowDisks measures how long the failovers take.
 
 // ordinaryElection is how long a survivor may still say OK after the leader was lost, with a reserve for a busy host.
 const ordinaryElection = 4 * time.Second

@@ -1,4 +1,4 @@
-// Pins Amazon's mock of the metadata service, which `make aws` builds, apart from the product's go.mod.
+// Pins Amazon's mock of the metadata service, which `make -C test aws` builds, apart from the product's go.mod.
 // To raise the version: go get -C test/aws/tools -tool NAME@VERSION
 module github.com/buoy-lb/buoy/test/aws/tools
 

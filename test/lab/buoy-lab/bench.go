@@ -45,9 +45,9 @@ func formatBenchCommand(cmd *cobra.Command) string {
 		}
 	}
 	if args == nil {
-		return "make bench"
+		return "make -C test measure TABLE=bench"
 	}
-	return fmt.Sprintf("make bench ARGS='%s'", strings.Join(args, " "))
+	return fmt.Sprintf("make -C test measure TABLE=bench ARGS='%s'", strings.Join(args, " "))
 }
 
 func reportCommand() *cobra.Command {

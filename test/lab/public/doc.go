@@ -2,5 +2,5 @@
 // fault on the client path, or a control that must cause no move. Each play builds its own small lab network, so several can run
 // at once.
 //
-// Run one as root with `make outside ARGS=cable`. Add one to a list that [Plays] returns.
+// Run one as root with `make -C test lab ARGS='outside cable'`. Add one to a list that [Plays] returns.
 package public

@@ -17,7 +17,7 @@ import (
 	"github.com/buoy-lb/buoy/test/lab/report"
 )
 
-// Outside says what `make outside` plays.
+// Outside says what `buoy-lab outside` plays.
 type Outside struct {
 	Plays  []string // none: all
 	Short  bool
@@ -70,9 +70,9 @@ func (o Outside) Run(ctx context.Context, in *lab.Lab) error {
 		return err
 	case o.Pair:
 		table := fmt.Appendf(PairTable(trials), "\nThe columns keepalived and buoy have %d samples in each cell, and the others one.\n", o.Trials)
-		return o.publishTable("pair", table, "make outside ARGS=--pair")
+		return o.publishTable("pair", table, "make -C test measure TABLE=pair")
 	}
-	return o.publishTable("outside", Table(trials), "make outside")
+	return o.publishTable("outside", Table(trials), "make -C test measure TABLE=outside")
 }
 
 // dropUnplayable returns the trials without the slow ones that nobody has asked for, and without those that need a newer HAProxy.

@@ -49,7 +49,7 @@ func sample() Results {
 	unknown[0].Detected, unknown[1].Detected = nil, nil
 	return Results{
 		Date: time.Date(2026, 11, 26, 12, 0, 0, 0, time.UTC), Version: "v0.2.0-3-g4b7abcc", Seed: 42,
-		Command:  "make bench SEED=42",
+		Command:  "make -C test measure TABLE=bench ARGS=--seed=42",
 		Machine:  Machine{CPU: "AMD EPYC 7763", Cores: 2, MemoryMB: 7940, Kernel: "Linux 6.1.0-18-amd64", HAProxy: "HAProxy version 2.6.12", Keepalived: "Keepalived v2.2.7", Go: "go1.26.8", DiskNote: "virtio, fsync 1.1 ms", Load1: 0.12},
 		AssignMS: 300,
 		Systems: []System{
@@ -341,12 +341,12 @@ func TestProseSurvivesRefresh(t *testing.T) {
 	}
 	edited := bytes.Replace(doc, []byte("## What ran\n"), []byte("## What ran\n\nBy hand.\n"), 1)
 	r := sample()
-	r.Command = "make bench SEED=47"
+	r.Command = "make -C test measure TABLE=bench ARGS=--seed=47"
 	got, err := Refresh(edited, r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := bytes.Replace(edited, []byte("SEED=42"), []byte("SEED=47"), 1)
+	want := bytes.ReplaceAll(edited, []byte("seed=42"), []byte("seed=47"))
 	if !bytes.Equal(got, want) {
 		t.Errorf("got\n%s", got)
 	}
