@@ -97,21 +97,21 @@ type leaderChoice struct {
 
 // chooseLeader returns who should take over: at once if something is due that this node cannot do, otherwise when every address
 // is at rest.
-func (h *handoverRules) chooseLeader(f leaderFacts) (choice leaderChoice) {
-	isSelf := func(c placement.Candidate) bool { return c.Member.ID == f.Self }
-	f.leaders = slices.DeleteFunc(slices.Clone(f.leaders), func(c placement.Candidate) bool {
-		if isSelf(c) {
-			return f.isStopping
+func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
+	isSelf := func(candidate placement.Candidate) bool { return candidate.Member.ID == facts.Self }
+	facts.leaders = slices.DeleteFunc(slices.Clone(facts.leaders), func(candidate placement.Candidate) bool {
+		if isSelf(candidate) {
+			return facts.isStopping
 		}
-		return h.isDelayed(c.Member.ID, f.now)
+		return h.isDelayed(candidate.Member.ID, facts.now)
 	})
-	others := slices.DeleteFunc(slices.Clone(f.leaders), isSelf)
+	others := slices.DeleteFunc(slices.Clone(facts.leaders), isSelf)
 	choice.isAlone = len(others) == 0
-	if f.isBusy || len(f.leaders) == 0 {
+	if facts.isBusy || len(facts.leaders) == 0 {
 		return choice
 	}
-	best, isDue := f.leaders[0], f.isStopping || f.needsOtherLeader
-	informed, unheard := h.findBetterInformed(f)
+	best, isDue := facts.leaders[0], facts.isStopping || facts.needsOtherLeader
+	informed, unheard := h.findBetterInformed(facts)
 	if informed != nil { // That member may find a target for a stranded address, which matters more than its rank.
 		best, isDue = *informed, true
 	}
@@ -121,33 +121,34 @@ func (h *handoverRules) chooseLeader(f leaderFacts) (choice leaderChoice) {
 		return choice
 	case !best.Voter:
 		return choice // In a pair, changeVote gives the partner its vote first.
-	case !isDue && !f.mayHandOverByRank():
+	case !isDue && !facts.mayHandOverByRank():
 		return choice
 	}
 	h.asked = best.Member.ID
-	choice.next, choice.isDue, choice.isDisputed = &best, isDue, f.isDisputed(best.Member.ID, isDue)
+	choice.next, choice.isDue, choice.isDisputed = &best, isDue, facts.isDisputed(best.Member.ID, isDue)
 	return choice
 }
 
 // findBetterInformed returns a member that should lead because an address is stranded, and the member hears a balancer that this
 // leader does not hear. Until it knows such a member, it returns those balancers whenever a search is due.
-func (h *handoverRules) findBetterInformed(f leaderFacts) (informed *placement.Candidate, unheard []placement.Candidate) {
-	if f.now.Sub(f.leadsSince) < searchInterval {
+func (h *handoverRules) findBetterInformed(facts leaderFacts) (informed *placement.Candidate, unheard []placement.Candidate) {
+	if facts.now.Sub(facts.leadsSince) < searchInterval {
 		return nil, nil
 	}
-	if !f.hasStrandedAddress() {
+	if !facts.hasStrandedAddress() {
 		h.stranded, h.search.found = backoff{}, ""
 		return nil, nil
 	}
-	if i := slices.IndexFunc(f.leaders, func(c placement.Candidate) bool { return c.Member.ID == h.search.found }); i >= 0 {
-		h.stranded = backoff{h.stranded.failures + 1, f.now.Add(clock.Backoff(strandedDelay, maxStrandedDelay, h.stranded.failures))}
+	isFound := func(c placement.Candidate) bool { return c.Member.ID == h.search.found }
+	if index := slices.IndexFunc(facts.leaders, isFound); index >= 0 {
+		h.stranded = backoff{h.stranded.failures + 1, facts.now.Add(clock.Backoff(strandedDelay, maxStrandedDelay, h.stranded.failures))}
 		h.search.found = ""
-		return &f.leaders[i], nil
+		return &facts.leaders[index], nil
 	}
-	if h.search.running || h.search.due.After(f.now) || h.stranded.until.After(f.now) {
+	if h.search.running || h.search.due.After(facts.now) || h.stranded.until.After(facts.now) {
 		return nil, nil
 	}
-	unheard = slices.DeleteFunc(slices.Clone(f.Members), func(c placement.Candidate) bool {
+	unheard = slices.DeleteFunc(slices.Clone(facts.Members), func(c placement.Candidate) bool {
 		return c.Reachable || c.Drained || c.Member.Role != fsm.RoleBalancer
 	})
 	h.search.running = len(unheard) > 0

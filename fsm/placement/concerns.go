@@ -97,9 +97,9 @@ func (p *placer) listConcerns(addr Address, standby Candidate) concerns {
 
 // listNetworkConcerns returns the signs that the clients of addr could not reach standby.
 func (p *placer) listNetworkConcerns(addr Address, standby Candidate) (all concerns) {
-	if n := p.countUnreachable(addr, standby); n > 0 {
+	if count := p.countUnreachable(addr, standby); count > 0 {
 		why := p.describeUnreachable(addr, standby)
-		all.add(concern{kind: cannotBeReached, prevents: plannedMove, loss: mayLoseAll, weight: int64(n), why: why})
+		all.add(concern{kind: cannotBeReached, prevents: plannedMove, loss: mayLoseAll, weight: int64(count), why: why})
 	}
 	if addr.Reach.Standings[standby.Member.ID].ByKernel {
 		all.add(concern{kind: noNetwork, prevents: plannedMove, loss: losesAll, why: p.describeUnreachable(addr, standby)})
@@ -153,10 +153,12 @@ func (p *placer) listBalancerConcerns(addr Address, holder, standby Candidate) (
 	if p.servesOnlyErrors(standby) {
 		all.add(concern{kind: onlyErrors, prevents: prevents, loss: mayLoseAll, why: standby.describeLack(fsm.HomePage)})
 	}
-	if n := standby.extraExpiredCertificates; n > 0 {
-		isWorse := n > holder.extraExpiredCertificates && p.servesSomeClients(addr, holder)
-		why := standby.newReason(fsm.ReasonExpiredCertificates)
-		all.add(concern{kind: expiredCertificates, prevents: weightedMove.onlyIf(isWorse), loss: mayLoseSome, weight: int64(n), why: why})
+	if count := standby.extraExpiredCertificates; count > 0 {
+		isWorse := count > holder.extraExpiredCertificates && p.servesSomeClients(addr, holder)
+		all.add(concern{
+			kind: expiredCertificates, prevents: weightedMove.onlyIf(isWorse), loss: mayLoseSome, weight: int64(count),
+			why: standby.newReason(fsm.ReasonExpiredCertificates),
+		})
 	}
 
 	listed, further := splitMissingPorts(holder, standby)

@@ -40,18 +40,18 @@ func Decide(view View, now time.Time) Decision {
 	view = evaluateReach(view, now)
 	view.tolerateShortHangs(now)
 	view.addEligibilityTimes(now)
-	p := newPlacer(view, now)
-	result := Decision{View: view, Placements: place(p), Verdicts: p.buildVerdicts(), now: now}
+	placer := newPlacer(view, now)
+	result := Decision{View: view, Placements: place(placer), Verdicts: placer.buildVerdicts(), now: now}
 	if len(view.Addresses) > 0 {
-		for _, target := range p.rankTargets(view.Addresses[0]) {
+		for _, target := range placer.rankTargets(view.Addresses[0]) {
 			result.Successors = append(result.Successors, target.Candidate)
 		}
 	}
 	for _, addr := range view.Addresses {
-		result.Successions = append(result.Successions, p.assessSuccession(addr))
+		result.Successions = append(result.Successions, placer.assessSuccession(addr))
 	}
 	if view.Leader == view.Self {
-		result.Entries = slices.Concat(p.backendEntries(), probeRecordEntries(view), p.symptomEntries())
+		result.Entries = slices.Concat(placer.backendEntries(), probeRecordEntries(view), placer.symptomEntries())
 	}
 	return result
 }

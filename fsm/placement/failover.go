@@ -106,11 +106,11 @@ func (a Address) allowsGrace(code fsm.Code) bool {
 // first standby. But if the cloud refuses to assign the address to it, and the holder has been ineligible for lastResortHoldDown,
 // the choice is the next standby that the cloud has not refused and that might serve clients.
 func (p *placer) chooseReplacement(holder Candidate, targets []rankedTarget) rankedTarget {
-	i := slices.IndexFunc(targets, func(target rankedTarget) bool {
+	fallback := slices.IndexFunc(targets, func(target rankedTarget) bool {
 		return !target.concerns.has(refusedByCloud) && target.concerns.worstLoss() < losesAll
 	})
-	if i > 0 && targets[0].concerns.has(refusedByCloud) && p.now.Sub(holder.eligibilitySince) >= lastResortHoldDown {
-		return targets[i]
+	if fallback > 0 && targets[0].concerns.has(refusedByCloud) && p.now.Sub(holder.eligibilitySince) >= lastResortHoldDown {
+		return targets[fallback]
 	}
 	return targets[0]
 }

@@ -11,18 +11,18 @@ import (
 // place returns the Placement of each floating IP, in the order of the addresses. It works on a copy of given, so the addresses
 // in given keep their current holders.
 func place(given *placer) []Placement {
-	p := new(*given)
-	p.Addresses = slices.Clone(p.original)
-	out := make([]Placement, len(p.Addresses))
-	for _, i := range p.placementOrder() {
-		if i > 0 && !p.Spread {
-			out[i] = p.placeSecondary(p.original[i], p.original[0], out[0])
+	working := new(*given)
+	working.Addresses = slices.Clone(working.original)
+	placements := make([]Placement, len(working.Addresses))
+	for _, index := range working.placementOrder() {
+		if index > 0 && !working.Spread {
+			placements[index] = working.placeSecondary(working.original[index], working.original[0], placements[0])
 		} else {
-			out[i] = p.placeAddress(p.original[i])
+			placements[index] = working.placeAddress(working.original[index])
 		}
-		p.Addresses[i].Holder = out[i].Member
+		working.Addresses[index].Holder = placements[index].Member
 	}
-	return out
+	return placements
 }
 
 // placer is the working state of one call of Decide. It embeds a View whose members are sorted by priority, best first. While
@@ -66,9 +66,9 @@ func (p *placer) placementOrder() []int {
 		}
 	}
 	slices.SortFunc(held, func(i, j int) int {
-		x, _ := p.findMember(p.Addresses[i].Holder)
-		y, _ := p.findMember(p.Addresses[j].Holder)
-		return cmp.Or(p.countAddresses(y, true)-p.countAddresses(x, true), compareBestFirst(y, x), j-i)
+		first, _ := p.findMember(p.Addresses[i].Holder)
+		second, _ := p.findMember(p.Addresses[j].Holder)
+		return cmp.Or(p.countAddresses(second, true)-p.countAddresses(first, true), compareBestFirst(second, first), j-i)
 	})
 	return append(unheld, held...)
 }
