@@ -110,12 +110,15 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 	if facts.isBusy || len(facts.leaders) == 0 {
 		return choice
 	}
-	best, isDue := facts.leaders[0], facts.isStopping || facts.needsOtherLeader
+	best := facts.leaders[0]
+	isDue := facts.isStopping || facts.needsOtherLeader
 	informed, unheard := h.findBetterInformed(facts)
 	if informed != nil { // That member may find a target for a stranded address, which matters more than its rank.
-		best, isDue = *informed, true
+		best = *informed
+		isDue = true
 	}
-	choice.toAsk, choice.unheard = others, unheard
+	choice.toAsk = others
+	choice.unheard = unheard
 	switch {
 	case isSelf(best):
 		return choice
@@ -125,7 +128,9 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 		return choice
 	}
 	h.asked = best.Member.ID
-	choice.next, choice.isDue, choice.isDisputed = &best, isDue, facts.isDisputed(best.Member.ID, isDue)
+	choice.next = &best
+	choice.isDue = isDue
+	choice.isDisputed = facts.isDisputed(best.Member.ID, isDue)
 	return choice
 }
 
@@ -136,7 +141,8 @@ func (h *handoverRules) findBetterInformed(facts leaderFacts) (informed *placeme
 		return nil, nil
 	}
 	if !facts.hasStrandedAddress() {
-		h.stranded, h.search.found = backoff{}, ""
+		h.stranded = backoff{}
+		h.search.found = ""
 		return nil, nil
 	}
 	isFound := func(c placement.Candidate) bool { return c.Member.ID == h.search.found }
@@ -215,7 +221,8 @@ func (h *handoverRules) noteDispute(id string, now time.Time) {
 	if now.Sub(count.last) > time.Minute {
 		count.times = 0
 	}
-	count.times, count.last = count.times+1, now
+	count.times++
+	count.last = now
 	h.disputes[id] = count
 	if count.times >= maxImmediateHandovers {
 		h.backoffs[id] = backoff{until: now.Add(clock.Backoff(disputeDelay, maxDisputeDelay, count.times-maxImmediateHandovers))}
@@ -224,7 +231,8 @@ func (h *handoverRules) noteDispute(id string, now time.Time) {
 
 // noteLeader notes that a term of the member id has begun. It returns the ID of another member that was asked to take over, or "".
 func (h *handoverRules) noteLeader(id string) (passedOver string) {
-	passedOver, h.asked = h.asked, ""
+	passedOver = h.asked
+	h.asked = ""
 	if passedOver != id {
 		return passedOver
 	}

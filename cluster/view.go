@@ -35,7 +35,9 @@ type reading struct {
 func (n *Node) readRaft() reading {
 	current := reading{now: time.Now(), caughtUp: n.refreshCaughtUp(), replayed: n.replica.Raft.AppliedIndex() >= n.replica.StoredLog.Last}
 	current.leaderID, current.leaderAddress = n.replica.Leader()
-	current.role, current.term, current.commitIndex = n.replica.Raft.State(), n.replica.Raft.CurrentTerm(), n.replica.Raft.CommitIndex()
+	current.role = n.replica.Raft.State()
+	current.term = n.replica.Raft.CurrentTerm()
+	current.commitIndex = n.replica.Raft.CommitIndex()
 	if contact := n.replica.Raft.LastContact(); !contact.IsZero() { // raft also counts a vote that it has granted as a contact.
 		current.lastContact = fsm.Earliest(contact, current.now.Add(-n.transport.Leaderless()))
 	}
@@ -45,7 +47,8 @@ func (n *Node) readRaft() reading {
 	case current.role != raft.Leader && namesSelf:
 		current.leaderID, current.leaderAddress = "", ""
 	}
-	current.state, current.servers = n.replica.LastKnown(), n.replica.Servers()
+	current.state = n.replica.LastKnown()
+	current.servers = n.replica.Servers()
 	return current
 }
 
@@ -85,21 +88,25 @@ func (n *Node) loggedCandidate(server raft.Server, current reading) placement.Ca
 	id := string(server.ID)
 	member, isLogged := current.state.Members[id]
 	if !isLogged {
-		member.ID, member.Name, member.Address = id, datadir.NodeName(id), string(server.Address)
+		member = fsm.Member{ID: id, Name: datadir.NodeName(id), Address: string(server.Address)}
 	}
 	candidate := placement.Candidate{
 		Member: member, Voter: server.Suffrage == raft.Voter, Reachable: isLogged && current.leaderID != "", CaughtUp: true,
 	}
-	candidate.Faults, candidate.Excuse = current.state.Faults(member.Name, current.now), current.state.Excuses[id]
+	candidate.Faults = current.state.Faults(member.Name, current.now)
+	candidate.Excuse = current.state.Excuses[id]
 	if drain, isDrained := current.state.Drains[id]; isDrained {
-		candidate.Drained, candidate.DrainEndsSoon = true, view.DrainEndsSoon(current.now, view.TimeOrNil(drain.Until))
+		candidate.Drained = true
+		candidate.DrainEndsSoon = view.DrainEndsSoon(current.now, view.TimeOrNil(drain.Until))
 	}
 	if report, ok := current.state.Reports[id]; ok {
 		candidate.Report = &report
 	}
 	if id == n.cfg.Member.ID {
 		self, report := n.self.get()
-		candidate.Member, candidate.Report, candidate.Reachable = self, &report, true
+		candidate.Member = self
+		candidate.Report = &report
+		candidate.Reachable = true
 	}
 	return candidate
 }
@@ -108,9 +115,11 @@ func (n *Node) loggedCandidate(server raft.Server, current reading) placement.Ca
 func (l *loop) decide(current reading) placement.Decision {
 	lead := l.lead
 	clusterView := l.loggedView(current)
-	clusterView.Since, clusterView.Memory = lead.leadsSince(), lead.memory
+	clusterView.Since = lead.leadsSince()
+	clusterView.Memory = lead.memory
 	if lead.comparison != nil {
-		clusterView.Round, lead.comparison.round = lead.comparison.round, nil
+		clusterView.Round = lead.comparison.round
+		lead.comparison.round = nil // Decide must count each round only once.
 	}
 	for i := range clusterView.Addresses {
 		l.addCloudAnswers(&clusterView.Addresses[i], current)
@@ -144,7 +153,9 @@ func (l *loop) addCloudAnswers(viewAddr *placement.Address, current reading) {
 	addr := l.lead.addressOf(viewAddr.IP)
 	order := current.state.Orders[viewAddr.IP]
 	if viewAddr.Ordered != "" && l.inheritsTrial(order) {
-		viewAddr.Holder, viewAddr.Moving, viewAddr.Ordered = order.To, true, ""
+		viewAddr.Holder = order.To
+		viewAddr.Moving = true
+		viewAddr.Ordered = ""
 	}
 	if viewAddr.Holder == "" {
 		viewAddr.Holder = current.state.MemberWith(addr.instance).ID
@@ -201,7 +212,9 @@ func (l *loop) addProbeAnswer(candidate *placement.Candidate, holds bool, now ti
 	if peer != nil && !peer.answeredAt.IsZero() {
 		report := peer.contact.Report
 		report.ClientPorts = cmp.Or(report.ClientPorts, peer.contact.ClientPorts)
-		candidate.Member, candidate.Report, answered = peer.contact.Member, &report, peer.answeredAt
+		candidate.Member = peer.contact.Member
+		candidate.Report = &report
+		answered = peer.answeredAt
 		candidate.CaughtUp = peer.contact.LastIndex+maxLag >= peer.expectedIndex // Its answer cannot know of the entries since.
 	} else if holds && !hasNotTakenOver {
 		answered = l.lead.waitsSince(candidate.Member.ID)

@@ -106,7 +106,8 @@ func (p *placer) listNetworkConcerns(addr Address, standby Candidate) (all conce
 	}
 
 	// A floating IP can be probed only on its holder, so nothing can show that a standby has recovered from this fault.
-	silentAt, wasSilent := addr.SilentAt[standby.displayName()], standby.newReason(fsm.ReasonWasSilent)
+	silentAt := addr.SilentAt[standby.displayName()]
+	wasSilent := standby.newReason(fsm.ReasonWasSilent)
 	switch {
 	case p.now.Sub(silentAt) < recentSymptomWindow:
 		all.add(concern{kind: recentlyUnanswered, prevents: plannedMove, loss: mayLoseSome, weight: silentAt.UnixMilli(), why: wasSilent})
@@ -178,7 +179,8 @@ func (p *placer) listBalancerConcerns(addr Address, holder, standby Candidate) (
 // listBackendConcerns returns the backends in use that standby could not serve. These concerns include the client ports that its
 // health check watches. A fault that the holder has too only orders the standbys.
 func (p *placer) listBackendConcerns(holder, standby Candidate) (all concerns) {
-	compared, unserved := p.compareService(holder, standby), p.findUnserved(holder, standby)
+	compared := p.compareService(holder, standby)
+	unserved := p.findUnserved(holder, standby)
 	if unserved.size == 0 {
 		return nil
 	}

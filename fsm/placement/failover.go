@@ -35,7 +35,8 @@ func (p *placer) replaceHolder(addr Address, holder Candidate, why fsm.Reason) P
 	graceCode, delay := gracePeriod(holder, why.Code)
 	graceEnd := holder.eligibilitySince.Add(delay)
 	if why.Code == fsm.ReasonClaimFault && !holder.DiskFaultSince.IsZero() {
-		graceCode, delay, graceEnd = fsm.ReasonMayPass, diskGrace, holder.DiskFaultSince.Add(diskGrace)
+		graceCode, delay = fsm.ReasonMayPass, diskGrace
+		graceEnd = holder.DiskFaultSince.Add(diskGrace)
 	}
 	if graceEnd.After(p.now) && addr.allowsGrace(graceCode) {
 		stay.Reason = fsm.Reason{Code: graceCode, Holder: why.Member, Delay: delay}
@@ -153,7 +154,8 @@ func (p *placer) findStartingMember(holder Candidate, targets []rankedTarget) (C
 			continue
 		}
 		healthy := *cmp.Or(candidate.Report, &fsm.Report{})
-		healthy.Health, healthy.Priority = fsm.HealthOK, candidate.Member.Priority
+		healthy.Health = fsm.HealthOK
+		healthy.Priority = candidate.Member.Priority
 		candidate.Report = &healthy
 		beatsTargets := len(targets) == 0 || candidate.effectivePriority() > targets[0].effectivePriority()
 		if isEligible(candidate) && (candidate.Member.ID == holder.Member.ID || beatsTargets) {

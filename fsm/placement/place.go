@@ -156,7 +156,8 @@ func (p *placer) placeAddress(addr Address) Placement {
 		return stay
 	}
 	if _, isUnreachable := p.findUnreachableAddress(addr); holder.hangWait != nil && !isUnreachable {
-		stay.Reason, stay.Until, stay.Next = holder.hangWait.why, holder.hangWait.until, holder.hangWait.until
+		stay.Reason = holder.hangWait.why
+		stay.Until, stay.Next = holder.hangWait.until, holder.hangWait.until
 		return stay
 	}
 	return p.considerStandbys(addr, holder, stay)
@@ -191,7 +192,8 @@ func (p *placer) considerStandbys(addr Address, holder Candidate, stay Placement
 		stay.Next = fsm.Earliest(stay.Next, result.due)
 	}
 	if pending != nil {
-		stay.Reason, stay.Until = pending.why, fsm.Earliest(pending.due, pending.until)
+		stay.Reason = pending.why
+		stay.Until = fsm.Earliest(pending.due, pending.until)
 	}
 	stay.Stranded = addr.Reach.CutOff != "" || p.observeSymptom(fsm.Failure{}, addr, holder) == symptomPresent
 	return stay
