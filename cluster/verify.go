@@ -12,6 +12,9 @@ import (
 	"github.com/buoy-lb/buoy/fsm/placement"
 )
 
+// outdatedVerifyInterval is the time between two verifications while the cloud still names a former holder.
+const outdatedVerifyInterval = time.Second
+
 // verifyAddress asks the cloud who has the address, and writes nothing.
 func (l *loop) verifyAddress(p placement.Placement, state fsm.State, now time.Time) {
 	a, o := l.lead.addresses[p.IP], l.addEarlierAttempts(l.orderFor(p, state, now))
