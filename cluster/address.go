@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/reclaim"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// address is what a leader knows about one floating IP.
+type address struct {
+	target string // ID of the member at which the address belongs
+	observedLocation
+	// abandoned is the last order that was given up. The cloud may still carry it out until abandonedUntil.
+	abandoned      fsm.Order
+	abandonedUntil time.Time
+
+	memory                 *assigner.Memory // what the last claim has left for the next one; nil before loadMemory has read the log
+	call                   *claimerCall     // the call of the Claimer that is under way; nil if there is none
+	due                    time.Time        // when to call the Claimer next, unless the address must move at once
+	verificationsSinceMove int              // how many of verifyDelaysAfterMove have been used
+	drift                  suspectedDrift
+	// bridgedSince is since when the address stays at its holder because the bridge serves the clients; otherwise it is
+	// zero.
+	bridgedSince time.Time
+	external     externalChanges
+	unanswered   bool // as in placement.Reach, at the last step
+	mustVerify   bool // probes were lost, and the cloud has not been asked since
+	hintsAgreed  bool // the hints have shown the address where the last move has brought it
+	// reclaimCause is why the provider needs a new claim, although nothing has moved the address away; otherwise it is "".
+	reclaimCause reclaim.Cause
+
+	failures     int
+	failingSince time.Time
+	lastError    string
+	lastCause    view.ErrorCause
+	missing      bool // the cloud does not know the address
+	pollsFail    bool // the cloud has accepted the move of the current call, and has failed to answer questions about it
+}
+
+// observedLocation is what the cloud last said about an address. Its member is reset when the address gets a new target.
+type observedLocation struct {
+	instance   string    // where the address is
+	member     string    // ID of the target that the address has reached; "" if it was found elsewhere
+	verifiedAt time.Time // when the cloud said so; zero if the provider cannot tell the holder
+	known      bool      // the cloud has answered in this term
+}
+
+// isConfirmed reports whether the address is where it belongs.
+func (a *address) isConfirmed() bool { return a.target != "" && a.member == a.target }
+
+// unansweredOrder returns the order for the address that the cloud may have carried out without an answer. An order that was
+// given up still counts for lateOrderWindow, as long as the address belongs at its holder.
+func (a *address) unansweredOrder(place placement.Placement, state fsm.State, now time.Time) fsm.Order {
+	order, isOpen := state.OpenOrder(place.IP)
+	if !isOpen && a.abandonedUntil.After(now) && place.Member == state.Claims[place.IP].Holder {
+		return a.abandoned
+	}
+	return order
+}
+
+// hasOrderForOther reports whether an unanswered order names another member than place.Member. The cloud may have carried that
+// order out, so the address must be verified before it is sent elsewhere.
+func (a *address) hasOrderForOther(place placement.Placement, state fsm.State, now time.Time) bool {
+	order := a.unansweredOrder(place, state, now)
+	return order.To != "" && order.To != place.Member
+}
+
+// lateOrderWindow is how long the cloud may take to carry out a request that it has not answered.
+const lateOrderWindow = 45 * time.Second
+
+// notePlacement records where the address belongs now, and since when the bridge keeps it at its holder.
+func (a *address) notePlacement(place placement.Placement, now time.Time) {
+	if why := place.Reason.Code; why == fsm.ReasonBridged {
+		a.bridgedSince = fsm.Earliest(a.bridgedSince, now)
+	} else if why == fsm.ReasonHolding || why == fsm.ReasonMoving {
+		a.bridgedSince = time.Time{}
+	}
+	if a.target != place.Member {
+		a.target = place.Member
+		a.member = "" // even if the address was seen at the new target before, it may have left since
+		a.failures = 0
+		a.due = now
+	}
+}
+
+// noteReach makes a verification due when probes get lost, because somebody may have moved the address away. It does not
+// interrupt an order.
+func (a *address) noteReach(viewAddr placement.Address, now time.Time) {
+	if viewAddr.Reach.Unanswered && !a.unanswered && a.failures == 0 && viewAddr.Ordered == "" {
+		a.due = now
+		a.mustVerify = true
+	}
+	a.unanswered = viewAddr.Reach.Unanswered
+}
+
+// noteReclaimCause notes that the provider needs a new claim. It cancels a call that would take the missing claim for a drift.
+func (a *address) noteReclaimCause(cause reclaim.Cause, now time.Time) {
+	a.reclaimCause = cause
+	if cause == reclaim.Lapsed {
+		// The address is nowhere, which even a paused cluster must find out.
+		a.member = ""
+		a.due = now
+	}
+	if a.call != nil && a.call.to != "" {
+		a.call.cancel()
+	}
+}
