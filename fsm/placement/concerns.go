@@ -16,29 +16,53 @@ type concernKind int
 
 // The kinds of concerns, the most important first. Standbys are ranked in this order.
 const (
+	// cannotBeReached: clients could not reach the address on the standby, or an address that moves with it.
 	cannotBeReached concernKind = iota
+	// refusedByCloud: the cloud has recently refused to assign the address to the standby.
 	refusedByCloud
+	// noNetwork: the standby's kernel lacks a link, a route or an IP address. Unlike a failing probe, that is certain.
 	noNetwork
+	// servesNothing: the standby's HAProxy is dead, has lost all its servers, or has none although the holder's has some.
 	servesNothing
+	// noServerYet: the standby checks its servers, and none has passed its latest check, as just after a start.
 	noServerYet
+	// onlyErrors: the standby's clients get only errors, or did when it last held an address, and it has not shown a recovery.
 	onlyErrors
+	// seemsUnreachable: there are signs that clients could not reach the standby, even if they are too weak for cannotBeReached.
 	seemsUnreachable
+	// findsNoBackend: the standby's HAProxy runs, but finds no backend for any request.
 	findsNoBackend
+	// recentlyUnanswered: within recentSymptomWindow, this address left the standby because it did not answer there.
 	recentlyUnanswered
+	// mostlyBroken: the backends and ports that are known to fail on the standby have most of the traffic.
 	mostlyBroken
+	// mostlyMissing: like mostlyBroken, but only if differences of configuration count, such as a backend in maintenance.
 	mostlyMissing
+	// lacksListedPorts: the standby lacks a port that is in the holder's `ports` setting, and open there.
 	lacksListedPorts
+	// onceUnanswered: like recentlyUnanswered, but longer ago.
 	onceUnanswered
+	// lacksBackends: the standby could not serve some backends in use, or has not checked them yet. The holder may lack them too.
 	lacksBackends
+	// lacksHoldersBackends: some of those backends work on the holder, so a move would lose their clients.
 	lacksHoldersBackends
+	// lacksFurtherPorts: the standby lacks any other port at which a holder has served clients.
 	lacksFurtherPorts
+	// expiredCertificates: the standby serves more expired certificates than the member with the fewest.
 	expiredCertificates
+	// addressIsElsewhere: the cloud already has the address at a member that is neither the holder nor this standby.
 	addressIsElsewhere
+	// otherUnanswered: another address once left the standby because it did not answer there, and the standby holds none now.
 	otherUnanswered
+	// wasCutOff: unprovenReach applies, and the address's last move was a recent one away from the standby, which was cut off.
 	wasCutOff
+	// losesProbes: the standby answers only some probes, or has only just begun to answer again.
 	losesProbes
+	// unprovenReach: it is too uncertain whether clients could reach the standby, for example because a probe no longer works.
 	unprovenReach
+	// damped: the standby's own faults have caused several failovers within fsm.FaultWindow.
 	damped
+	// holdsAddresses: with `spread`, the standby has addresses already. The fewer it has, the better it ranks.
 	holdsAddresses
 )
 
