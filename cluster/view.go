@@ -33,7 +33,8 @@ type reading struct {
 
 // readRaft returns a reading. It asks how complete the log is before it copies the state, because the state only gets newer.
 func (n *Node) readRaft() reading {
-	current := reading{now: time.Now(), caughtUp: n.refreshCaughtUp(), replayed: n.replica.Raft.AppliedIndex() >= n.replica.StoredLog.Last}
+	current := reading{now: time.Now(), caughtUp: n.refreshCaughtUp()}
+	current.replayed = n.replica.Raft.AppliedIndex() >= n.replica.StoredLog.Last
 	current.leaderID, current.leaderAddress = n.replica.Leader()
 	current.role = n.replica.Raft.State()
 	current.term = n.replica.Raft.CurrentTerm()

@@ -57,12 +57,12 @@ func newPlacer(view View, now time.Time) *placer {
 // in reverse order of the configuration.
 func (p *placer) placementOrder() []int {
 	var unheld, held []int
-	for i, addr := range p.Addresses {
+	for index, addr := range p.Addresses {
 		holder, _ := p.findMember(addr.Holder)
 		if p.Spread && isEligible(holder) {
-			held = append(held, i)
+			held = append(held, index)
 		} else {
-			unheld = append(unheld, i)
+			unheld = append(unheld, index)
 		}
 	}
 	slices.SortFunc(held, func(i, j int) int {
