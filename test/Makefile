@@ -45,14 +45,14 @@ norace: ## run the slow tests that the gate keeps from the race detector, withou
 
 e2e: ## break real daemons in many ways, and type what the docs say (SEED=7 ONLY=TestE2EFaults)
 	@.ci/need $(E2E_PROGRAMS)
-	@echo "make e2e: SEED=$(SEED)"
+	@echo "e2e: SEED=$(SEED)"
 	.ci/test e2e $(GOTEST) -json -timeout 40m -p $(AT_ONCE) -parallel 5 -run '$(or $(ONLY),^TestE2E)' $(OTHER_E2E)
 	@# The lab runs afterwards, because its real-time priority would take processor time from the other tests' daemons.
 	.ci/test e2e-lab $(GOTEST) -json -timeout 10m -run '$(or $(ONLY),^TestE2E)' $(LAB_E2E)
 
 sim: ## simulate hours of clusters that suffer random faults (SEED=7 SEEDS=50 ONLY=TestSimAllRules RACE=1)
 	@.ci/need go jq $(if $(RACE),gcc) $(if $(IS_ROOT),mkfs.ext4)
-	@echo "make sim: SEED=$(SEED)"
+	@echo "sim: SEED=$(SEED)"
 	GOGC=400 CGO_ENABLED=$(if $(RACE),1,0) .ci/test sim $(GOTEST) -json $(if $(RACE),-race) -timeout 60m \
 		-run '$(or $(ONLY),^TestSim)' $(call packages_with,TestSim)
 

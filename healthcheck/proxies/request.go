@@ -10,7 +10,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// The processor time that HAProxy spends on a request, as `make figures` measures it.
+// The processor time that HAProxy spends on a request, as `make -C test measure TABLE=limits` measures it.
 const (
 	proxyCost  = 15 * time.Microsecond // for the line of a frontend or backend, or the heading of a table
 	serverCost = 10 * time.Microsecond

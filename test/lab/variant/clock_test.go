@@ -37,8 +37,7 @@ func TestStepClockWritesTheOffset(t *testing.T) {
 }
 
 // TestPatchedGoStepsADaemonsWallClock: the real daemon's log goes by the stepped clock, its timers and
-// its count of the time since boot do not. `make mutants` runs this, for it builds Go's standard library
-// once more.
+// its count of the time since boot do not. It builds Go's standard library once more.
 func TestPatchedGoStepsADaemonsWallClock(t *testing.T) {
 	testutil.VerySlow(t)
 	d := startStepped(t)

@@ -4,7 +4,7 @@
 // The product needs no hook for this. A comment //lab:NAME marks a line, an [Edit] describes the change, and `go build -overlay`
 // compiles a changed copy. [Check] reports edits that no longer fit the source.
 //
-// Run one mutant as root with `make mutants ARGS=no-wait`. To add one, mark the line, extend Mutants, and add the faults that
+// Run one mutant as root with `make -C test lab ARGS='mutants no-wait'`. To add one, mark the line, extend Mutants, and add the faults that
 // expose it to test/lab/plays.go.
 //
 // # Bugs without a mutant
