@@ -27,8 +27,8 @@ type address struct {
 	// zero.
 	bridgedSince time.Time
 	external     externalChanges
-	unanswered   bool // as in placement.Reach, at the last step
-	mustVerify   bool // probes were lost, and the cloud has not been asked since
+	probesLost   bool // placement.Reach.Unanswered at the last step: probes of the client path got no answer
+	mustVerify   bool // such probes were lost, and the cloud has not been asked since
 	hintsAgreed  bool // the hints have shown the address where the last move has brought it
 	// reclaimCause is why the provider needs a new claim, although nothing has moved the address away; otherwise it is "".
 	reclaimCause reclaim.Cause
@@ -91,11 +91,11 @@ func (a *address) notePlacement(place placement.Placement, now time.Time) {
 // noteReach makes a verification due when probes get lost, because somebody may have moved the address away. It does not
 // interrupt an order.
 func (a *address) noteReach(viewAddr placement.Address, now time.Time) {
-	if viewAddr.Reach.Unanswered && !a.unanswered && a.failures == 0 && viewAddr.Ordered == "" {
+	if viewAddr.Reach.Unanswered && !a.probesLost && a.failures == 0 && viewAddr.Ordered == "" {
 		a.due = now
 		a.mustVerify = true
 	}
-	a.unanswered = viewAddr.Reach.Unanswered
+	a.probesLost = viewAddr.Reach.Unanswered
 }
 
 // noteReclaimCause notes that the provider needs a new claim. It cancels a call that would take the missing claim for a drift.

@@ -69,7 +69,7 @@ type leaderSearch struct {
 type leaderFacts struct {
 	placement.Decision
 	now     time.Time
-	leaders []placement.Candidate // the members that can lead, best first
+	leaders []placement.Candidate // the members that can lead, best first: usually the holder, see placement.Leaders
 
 	isStopping bool
 	// isBusy says that a handover is running, or that an entry or an order would be lost with this term.

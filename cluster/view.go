@@ -208,7 +208,7 @@ func (l *loop) inheritsTrial(order fsm.Order) bool {
 func (l *loop) addProbeAnswer(candidate *placement.Candidate, holds bool, now time.Time) {
 	peer := l.lead.peers[candidate.Member.ID]
 	var answered time.Time
-	candidate.CaughtUp = holds
+	candidate.CaughtUp = holds // assumed of a holder until it has answered
 	hasNotTakenOver := l.cfg.Local && l.handovers.hasFailedToTakeOver(candidate.Member.ID, now)
 	if peer != nil && !peer.answeredAt.IsZero() {
 		report := peer.contact.Report

@@ -118,7 +118,8 @@ func (p *placer) chooseReplacement(holder Candidate, targets []rankedTarget) ran
 
 // gracePeriod returns the kind and the length of the grace period for a holder that is ineligible for the reason why. A failover
 // is postponed while the holder's clients are still served, or soon will be again: while its buoy daemon stops or restarts, while
-// `buoy bridge` relays its clients to another balancer, and while systemd restarts HAProxy. Otherwise the length is 0.
+// `buoy bridge` relays its clients to another balancer, and while systemd restarts HAProxy. Each lasts a few
+// seconds by default. Otherwise the length is 0, as for a HAProxy that stays dead on a machine without the bridge.
 func gracePeriod(holder Candidate, why fsm.Code) (fsm.Code, time.Duration) {
 	report := holder.Report
 	switch why {

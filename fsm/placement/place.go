@@ -134,13 +134,13 @@ func (a Address) staysBehind(primary Address, primaryPlacement Placement) bool {
 // placeAddress chooses the member for one address, without trying to keep it together with the primary address.
 func (p *placer) placeAddress(addr Address) Placement {
 	holder, known := p.findMember(addr.Holder)
-	ok, why := Eligible(holder) //lab:holder-fit
+	mayKeep, why := Eligible(holder) //lab:holder-fit
 	if !known {
 		why = fsm.Reason{Code: fsm.ReasonNoHolder}
-	} else if ok && addr.isRefusedForHolder() && p.hasOtherEligible(holder) {
+	} else if mayKeep && addr.isRefusedForHolder() && p.hasOtherEligible(holder) {
 		// The address is no longer assigned to its holder, and the cloud refuses to assign it back, so fail over. If the holder
 		// were the only eligible member, the leader would keep asking the cloud instead.
-		ok = false
+		mayKeep = false
 		why = fsm.Reason{Code: fsm.ReasonRefused, Member: holder.displayName(), IP: addr.IP}
 	}
 	stay := Placement{IP: addr.IP, Member: addr.Holder, Reason: fsm.Reason{Code: fsm.ReasonHolding, Member: holder.displayName()}}
@@ -149,7 +149,7 @@ func (p *placer) placeAddress(addr Address) Placement {
 		stay.Leave = true
 		stay.Reason = fsm.Reason{Code: fsm.ReasonPaused}
 		return stay
-	case !ok:
+	case !mayKeep:
 		return p.replaceHolder(addr, holder, why) //lab:unfit-holder
 	case addr.Moving:
 		stay.Reason.Code = fsm.ReasonMoving
@@ -157,7 +157,8 @@ func (p *placer) placeAddress(addr Address) Placement {
 	}
 	if _, isUnreachable := p.findUnreachableAddress(addr); holder.hangWait != nil && !isUnreachable {
 		stay.Reason = holder.hangWait.why
-		stay.Until, stay.Next = holder.hangWait.until, holder.hangWait.until
+		stay.Until = holder.hangWait.until
+		stay.Next = stay.Until
 		return stay
 	}
 	return p.considerStandbys(addr, holder, stay)

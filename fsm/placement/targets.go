@@ -49,14 +49,14 @@ func (p *placer) outranksHolder(standby, holder Candidate) bool {
 // candidate are included. Callers include them for a standby but not for a holder, so that a holder does not give up an address
 // before its other addresses have arrived.
 func (p *placer) countAddresses(candidate Candidate, includeMoving bool) int {
-	n := 0
+	count := 0
 	for i, addr := range p.Addresses {
 		held := addr.Holder == candidate.Member.ID && (includeMoving || !addr.Moving)
 		if held || (includeMoving && p.isLeaving(i, candidate)) {
-			n++
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // isLeaving reports whether p.Addresses[i] is moving away from candidate, or has just been assigned to another member earlier in
@@ -71,12 +71,12 @@ func (p *placer) isLeaving(i int, candidate Candidate) bool {
 // Addresses that are leaving candidate are included, because the cloud may receive the request to add addr before it has removed
 // them.
 func (p *placer) isFull(addr Address, candidate Candidate) bool {
-	n := 0
+	count := 0
 	for i, other := range p.Addresses {
 		here := other.Holder == candidate.Member.ID || p.isLeaving(i, candidate)
-		n += boolToInt(here && other.IP != addr.IP && other.IP.Is4() == addr.IP.Is4())
+		count += boolToInt(here && other.IP != addr.IP && other.IP.Is4() == addr.IP.Is4())
 	}
-	return p.MaxPerInstance > 0 && n >= p.MaxPerInstance
+	return p.MaxPerInstance > 0 && count >= p.MaxPerInstance
 }
 
 // isRefused reports whether the cloud has recently refused to assign the address to candidate.
