@@ -16,7 +16,9 @@ import (
 
 // The goals for large sites.
 const (
-	maxCostOfPorts       = 1.5
+	// 16 ports cost about 1.5 times as much as one, because each member keeps and judges 16 times as many targets. The two sites
+	// run minutes apart, so the limit leaves room for a virtual machine whose speed changes.
+	maxCostOfPorts       = 2.0
 	maxCostOfConnections = 3.0
 	maxTimeToRequest     = time.Second
 	maxRequestsPerMinute = 250 // DigitalOcean's limit for a token
