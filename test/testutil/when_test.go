@@ -12,8 +12,13 @@ type recordedTest struct {
 	skipped, failed string
 }
 
-func (r *recordedTest) Skipf(format string, args ...any)  { r.skipped = fmt.Sprintf(format, args...) }
-func (r *recordedTest) Fatalf(format string, args ...any) { r.failed = fmt.Sprintf(format, args...) }
+func (r *recordedTest) Skipf(format string, args ...any) {
+	r.skipped = fmt.Sprintf(format, args...)
+}
+
+func (r *recordedTest) Fatalf(format string, args ...any) {
+	r.failed = fmt.Sprintf(format, args...)
+}
 
 func TestFirstLinesChooseTheSuite(t *testing.T) {
 	racedInGate := Quick
