@@ -257,6 +257,28 @@ func manyBackends() string {
 	return text.String()
 }
 
+// formBusyCluster is like formCluster, but repeats a join that fails, as buoy advises. A daemon with the race detector that reads
+// 20,000 servers on a busy machine may answer too late.
+func formBusyCluster(ctx context.Context, s *story) error {
+	if err := s.w.Start(ctx); err != nil {
+		return err
+	}
+	first := s.w.Nodes()[0]
+	if _, err := first.Buoy(ctx, "init"); err != nil {
+		return err
+	}
+	for _, n := range s.w.Nodes()[1:] {
+		err := sandbox.Poll(ctx, n.Name+" to join", func(ctx context.Context) error {
+			_, err := n.Buoy(ctx, "join", first.Address)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // TestE2EBackendsLarge: with 20,000 servers and no monitor URL, no HAProxy is in FAULT, and a lost site moves the address.
 func TestE2EBackendsLarge(t *testing.T) {
 	testutil.Slow(t)
@@ -265,7 +287,9 @@ func TestE2EBackendsLarge(t *testing.T) {
 	for _, n := range s.w.Nodes() {
 		s.editFile(n.ConfigFile(), `      monitor: .*\n`, "")
 	}
-	s.formAndStartClients("app", "api")
+	s.step("form a cluster", 2*stepTimeout, formBusyCluster, "lb1")
+	s.visit("app", "api")
+	s.wantNoMove("serve clients", "lb1", func() { s.awaitHealth(view.HealthOK) })
 	s.wantMove("the holder alone loses a site", expectedMove{"lb1", "lb3", "could not serve backend app"}, s.servers["lb1 app"].Stop)
 	for _, n := range s.w.Nodes() {
 		if strings.Contains(n.LogTail(1<<20), "this node cannot hold the address") {
