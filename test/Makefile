@@ -37,7 +37,8 @@ tools: ## install and compile what the gate needs
 race: PACKAGES = ./cluster ./healthcheck ./cmd/buoy ./cmd/buoy/probe ./...
 race: ## run all tests but those of e2e and sim, with the race detector (PACKAGES=./fsm ONLY=TestName)
 	@.ci/need $(RACE_PROGRAMS)
-	GOGC=400 CGO_ENABLED=1 .ci/test race $(GOTEST) -json -race -timeout 60m -p $(AT_ONCE) -run '$(ONLY)' -skip '^Test(E2E|Sim)' $(PACKAGES)
+	GOGC=400 CGO_ENABLED=1 .ci/test $(or $(REPORT),race) $(GOTEST) -json -race -timeout 60m -p $(AT_ONCE) \
+		-run '$(ONLY)' -skip '^Test(E2E|Sim)' $(PACKAGES)
 
 norace: ## run the slow tests that the gate keeps from the race detector, without it
 	@.ci/need $(RACE_PROGRAMS)
