@@ -65,7 +65,6 @@ func TestQueueFindsAListenerAtADevice(t *testing.T) {
 			if err != nil {
 				t.Skip(err) // Before Linux 5.7, only root may do that.
 			}
-			defer l.Close()
 			for ip, want := range map[string]bool{
 				"0.0.0.0":      true,
 				"203.0.113.10": true,
@@ -76,6 +75,7 @@ func TestQueueFindsAListenerAtADevice(t *testing.T) {
 					t.Errorf("%s at %s, asked for %s: listening %v, %v", family, device.Name, ip, listening, err)
 				}
 			}
+			l.Close() // A listener at the next device may get the same port.
 		}
 	}
 }
