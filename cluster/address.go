@@ -67,7 +67,8 @@ func (a *address) unansweredOrder(place placement.Placement, state fsm.State, no
 // order out, so the address must be verified before it is sent elsewhere.
 func (a *address) hasOrderForOther(place placement.Placement, state fsm.State, now time.Time) bool {
 	order := a.unansweredOrder(place, state, now)
-	return order.To != "" && order.To != place.Member
+	stepBeforeVerifying := placement.NextStep(place.Member, order.To, false, "")
+	return stepBeforeVerifying == placement.StepVerify
 }
 
 // lateOrderWindow is how long the cloud may take to carry out a request that it has not answered.
