@@ -33,7 +33,7 @@ type address struct {
 	// reclaimCause is why the provider needs a new claim, although nothing has moved the address away; otherwise it is "".
 	reclaimCause reclaim.Cause
 
-	// The following fields describe the calls of the Claimer that have failed in a row: see retry.go.
+	// The following fields describe how the latest calls of the Claimer have failed: see retry.go.
 	failures     int
 	failingSince time.Time
 	lastError    string

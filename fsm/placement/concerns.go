@@ -18,7 +18,8 @@ type concernKind int
 const (
 	// cannotBeReached: clients could not reach the address on the standby, or an address that moves with it.
 	cannotBeReached concernKind = iota
-	// refusedByCloud: the cloud has recently refused to assign the address to the standby.
+	// refusedByCloud: the cloud has recently refused to assign the address to the standby. With View.Local, it may also mean that the
+	// standby cannot be made the leader for now.
 	refusedByCloud
 	// noNetwork: the standby's kernel lacks a link, a route or an IP address. Unlike a failing probe, that is certain.
 	noNetwork
@@ -46,7 +47,7 @@ const (
 	lacksBackends
 	// lacksHoldersBackends: some of those backends work on the holder, so a move would lose their clients.
 	lacksHoldersBackends
-	// lacksFurtherPorts: the standby lacks any other port at which a holder has served clients.
+	// lacksFurtherPorts: the standby lacks any other port at which a holder has served clients, and which another balancer has.
 	lacksFurtherPorts
 	// expiredCertificates: the standby serves more expired certificates than the member with the fewest.
 	expiredCertificates

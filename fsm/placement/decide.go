@@ -32,7 +32,7 @@ type Decision struct {
 // function: it does not modify view, and the same arguments give the same result, whatever the order of view.Members.
 func Decide(view View, now time.Time) Decision {
 	view.Members = slices.Clone(view.Members)
-	view.exemptFromVote() // in a pair, the holder needs no Raft vote
+	view.exemptFromVote() // the members of a pair need no Raft vote
 	view.compareCertificates()
 	view.countExpiredCertificates()
 	view.findMissingPorts()
