@@ -110,6 +110,22 @@ func TestE2EBridgeThatStartsBesideADeadHAProxyRelays(t *testing.T) {
 	s.waitAnswer(secure, "lb2 "+clientIPv4)
 }
 
+// TestE2EBridgeThatFirstFindsNoPortOpenRelays: the bridge sees the same if HAProxy dies just before its first look at the ports.
+func TestE2EBridgeThatFirstFindsNoPortOpenRelays(t *testing.T) {
+	testutil.Slow(t)
+	s := newNetwork(t)
+	s.ports = "81, 8000"
+	s.startHAProxy("lb1", "")
+	s.startHAProxy("lb2", "bind :81\n"+expectProxy)
+	s.startDaemon()
+	s.startBridge("")
+	s.waitLog("ports=[81, 8000]")
+	s.must(exec.Command("sed", "-i", "s/81, 8000/81/", filepath.Join(s.dir, "buoy.yaml")).Run())
+	s.waitLog("ports=[81]") // The bridge has looked at the ports.
+	s.kill(s.haproxy["lb1"].process)
+	s.waitAnswer("http://"+anchor+":81/", "lb2 "+clientIPv4)
+}
+
 // TestE2EPortAtTheClientsAddressCounts: HAProxy binds a listed port only to the address at which clients arrive.
 func TestE2EPortAtTheClientsAddressCounts(t *testing.T) {
 	testutil.Slow(t)
