@@ -21,6 +21,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/cmd/buoy/sandbox/sandboxtest"
 	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/proc"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
@@ -29,8 +30,9 @@ const (
 	soakRounds = 200
 	// soakWindow is over how many rounds the least use is taken, because the heap grows and shrinks in cycles.
 	soakWindow = 50
-	// maxResident is the most memory that a daemon may have at rest, in bytes.
-	maxResident = 40e6
+	// maxOwnMemory limits the heap and the stacks of a daemon at rest, in bytes. Its program does not count, because the daemon
+	// locks all of that in memory.
+	maxOwnMemory = 25e6
 	// maxLogEntries is how many entries a log may have after raft has trimmed it: the trailing entries, and those that do not yet
 	// cause a snapshot.
 	maxLogEntries = 256 + 512
@@ -76,7 +78,7 @@ func TestE2ESoak(t *testing.T) {
 	})
 	s.must(sandbox.Poll(s.withBound(3*stepTimeout), "each daemon to be small at rest", s.checkSmall))
 	for _, n := range s.w.Nodes() {
-		s.Logf("at rest, %s has %.1f MB", n.Name, s.scrape(n)[resident]/1e6)
+		s.Logf("at rest, %s has %.1f MB of its own", n.Name, s.measureOwnMemory(n)/1e6)
 	}
 	checkWritesAndLogs(t, s.w)
 	s.wantLogTrimmed(lb1)
@@ -121,15 +123,22 @@ func (s *story) soak(name string, do func(ctx context.Context, round int)) {
 	}
 }
 
-// checkSmall returns an error if a daemon has more memory than maxResident.
-func (s *story) checkSmall(ctx context.Context) error {
-	_ = clock.Sleep(ctx, time.Second) // More frequent scrapes would keep the daemons from resting.
+// checkSmall returns an error if a daemon has more memory than maxOwnMemory.
+func (s *story) checkSmall(context.Context) error {
 	for _, n := range s.w.Nodes() {
-		if size := s.scrape(n)[resident]; size > maxResident {
+		if size := s.measureOwnMemory(n); size > maxOwnMemory {
 			return fmt.Errorf("%s has %.1f MB", n.Name, size/1e6)
 		}
 	}
 	return nil
+}
+
+// measureOwnMemory returns how many bytes of n's daemon are resident and do not come from a file.
+func (s *story) measureOwnMemory(n *sandbox.Node) float64 {
+	var kilobytes float64
+	_, err := fmt.Sscan(proc.Of(n.Daemon.PID()).Status("RssAnon"), &kilobytes)
+	s.must(err)
+	return kilobytes * 1024
 }
 
 // scrape returns the metrics of soakLimits.
