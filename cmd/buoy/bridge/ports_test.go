@@ -126,6 +126,19 @@ func TestE2EBridgeThatFirstFindsNoPortOpenRelays(t *testing.T) {
 	s.waitAnswer("http://"+anchor+":81/", "lb2 "+clientIPv4)
 }
 
+// TestE2EOnlyPortsThatHAProxyLacksAreNotRelayed: otherwise the bridge would keep the address here, and serve none of its clients.
+func TestE2EOnlyPortsThatHAProxyLacksAreNotRelayed(t *testing.T) {
+	testutil.Slow(t)
+	s := newNetwork(t)
+	s.ports = "80, 8000"
+	s.startHAProxy("lb1", "")
+	s.startDaemon()
+	s.startBridge("")
+	s.waitLog("ports=[80]")
+	s.must(exec.Command("sed", "-i", "s/80, 8000/8000/", filepath.Join(s.dir, "buoy.yaml")).Run())
+	s.waitLog("ports=[]")
+}
+
 // TestE2EPortAtTheClientsAddressCounts: HAProxy binds a listed port only to the address at which clients arrive.
 func TestE2EPortAtTheClientsAddressCounts(t *testing.T) {
 	testutil.Slow(t)
