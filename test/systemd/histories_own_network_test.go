@@ -81,11 +81,14 @@ func loseCarrier(d time.Duration, machines ...*machine) {
 	}
 }
 
-// awaitVerification returns right after the holder has verified the address, at a time when the next verification is seconds away.
+// awaitVerification returns soon after the holder has verified the address, at a time when the next verification is seconds away.
+// Only in the first 10 s after a move are the verifications less than 10 s apart.
 func (s *scene) awaitVerification() {
+	began := time.Now()
 	s.machines[0].awaitStatus("a new verification", func(v view.Status) bool {
 		a, move := v.Addresses[0], v.LastTransition
-		return a.VerifiedAt != nil && time.Since(*a.VerifiedAt) < time.Second && time.Since(move.At) > 8*time.Second
+		isNew := a.VerifiedAt != nil && a.VerifiedAt.After(began) && time.Since(*a.VerifiedAt) < 3*time.Second
+		return isNew && a.VerifiedAt.Sub(move.At) > 8*time.Second
 	})
 }
 
