@@ -110,7 +110,7 @@ func TestE2EBridgeThatStartsBesideADeadHAProxyRelays(t *testing.T) {
 	s.waitAnswer(secure, "lb2 "+clientIPv4)
 }
 
-// TestE2EBridgeThatFirstFindsNoPortOpenRelays: the bridge sees the same if HAProxy dies just before its first look at the ports.
+// TestE2EBridgeThatFirstFindsNoPortOpenRelays: no port is open either if HAProxy dies just before the bridge first looks.
 func TestE2EBridgeThatFirstFindsNoPortOpenRelays(t *testing.T) {
 	testutil.Slow(t)
 	s := newNetwork(t)
