@@ -67,8 +67,8 @@ func (a *address) unansweredOrder(place placement.Placement, state fsm.State, no
 // order out, so the address must be verified before it is sent elsewhere.
 func (a *address) hasOrderForOther(place placement.Placement, state fsm.State, now time.Time) bool {
 	order := a.unansweredOrder(place, state, now)
-	stepBeforeVerifying := placement.NextStep(place.Member, order.To, false, "")
-	return stepBeforeVerifying == placement.StepVerify
+	const verified, verifiedHolder = false, "" // the cloud has not been asked yet
+	return placement.NextStep(place.Member, order.To, verified, verifiedHolder) == placement.StepVerify
 }
 
 // lateOrderWindow is how long the cloud may take to carry out a request that it has not answered.
