@@ -24,6 +24,7 @@ var scriptsFor = map[string][]string{
 	"6b61ff2a": {"nagios", "status", "moves", "first-cause", "outage-entries", "served-by", "outage-spans"},
 	"b4dc09c3": {"nagios", "status", "moves", "first-cause", "outage-entries", "served-by", "outage-spans", "both-flags"},
 	"276f2a10": {"nagios", "status", "moves", "first-cause", "outage-entries", "served-by", "outage-spans", "both-flags"},
+	"df67ad0f": {"nagios", "status", "moves", "first-cause", "outage-entries", "served-by", "outage-spans", "both-flags"},
 }
 
 // conclusions holds what each script prints in one situation. A script that it does not name is not run there.

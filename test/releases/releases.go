@@ -13,14 +13,14 @@ import (
 )
 
 // Newest is the release that users run, and the only one that may share a cluster with this build.
-const Newest = "276f2a10"
+const Newest = "df67ad0f"
 
 // Outdated is the last release of generation 0, which is too old to share a cluster with this build.
 const Outdated = "53f69bba"
 
 // Recent has the releases whose exported Go names must keep working, the oldest first. .ci/apidiff and the script fetch read
 // this line and those of the constants.
-var Recent = []string{"a58a723a", "3d78780b", "6b61ff2a", "b4dc09c3", Newest}
+var Recent = []string{"a58a723a", "3d78780b", "6b61ff2a", "b4dc09c3", "276f2a10", Newest}
 
 // All has the commit of each release, the oldest first. Tests fail until a new entry has its data directory in
 // cluster/datadir/testdata.
