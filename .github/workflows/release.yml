@@ -17,7 +17,7 @@ jobs:
   check:
     name: ${{ matrix.part }}
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ matrix.part == 'histories' && 180 || 60 }} # The histories take an hour on two cores.
+    timeout-minutes: 180 # Go's own timeouts are shorter, so a test that hangs leaves its log.
     strategy:
       fail-fast: false
       matrix:
