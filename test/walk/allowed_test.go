@@ -82,11 +82,16 @@ func (j *judge) allowLongWait(rescuers []*machine) (why string) {
 	return why
 }
 
+// unheardRescuers is the excuse for a holder that leads because the rescuers cannot write to the cloud, and that does not hear them. A
+// member that hears them moves the address there, but the holder then leads again, and takes it back.
+const unheardRescuers = "the rescuers cannot lead, and the leader does not hear them"
+
 // findExcuse returns which of the manual's limits keeps an address at a holder that does not serve all clients, or "".
 func (j *judge) findExcuse(rescuers []*machine) (excuse string) {
 	leader := j.leader()
 	j.locked(func() {
 		_, holder := j.findUnserved()
+		canKeepAddress := func(rescuer *machine) bool { return rescuer.canWrite() || holder.canReach(rescuer) }
 		switch {
 		case leader != nil && leader.isPrevious:
 			excuse = "the previous release leads: TestSimBesideThePreviousRelease compares it with itself"
@@ -97,6 +102,8 @@ func (j *judge) findExcuse(rescuers []*machine) (excuse string) {
 			excuse = "the standby of a pair sees only the first site, and at Hetzner only the holder's own address"
 		case holder.wouldServeSome() && !slices.ContainsFunc(rescuers, (*machine).answersAProbe):
 			excuse = "a holder that serves in part does not yield to a member that seems unreachable"
+		case holder == leader && !slices.ContainsFunc(rescuers, canKeepAddress):
+			excuse = unheardRescuers
 		}
 	})
 	return excuse
