@@ -1,5 +1,5 @@
-# Each night: the tests that are too slow for the gate, such as the soak, all tests with the race detector, and the random tests with
-# new seeds. To repeat a run, use the command in its log.
+# Each night: the tests that are too slow for the gate, such as the soak, the whole table of outages, all tests with the race
+# detector, and the random tests with new seeds. To repeat a run, use the command in its log.
 name: seeds
 
 on:

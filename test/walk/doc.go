@@ -6,6 +6,7 @@
 //
 //	TestHistories, TestSimHistories  past bugs, and similar cases
 //	TestGallery                      what operators read in common situations; -update rewrites testdata/gallery
+//	TestSimOutages                   has any cell of the table of outages, testdata/outages.txt, become worse?
 //	TestSimNoMoveToAFaultyStandby    does each way to move the address avoid a standby with each known fault?
 //	TestSimAllRules                  walks: are clients served, even if faults are not repaired?
 //	TestSimChaos                     is no write forbidden, if faults follow each other faster than buoy recovers?
@@ -23,5 +24,5 @@
 // prints the daemons' logs.
 //
 // Add a history to a list in histories*_test.go, using the steps in expect_test.go. Add a random fault to events_test.go,
-// or to chaos_test.go if clients need not be served during it.
+// or to chaos_test.go if clients need not be served during it. Add a row or a column of the table to outages_cases_test.go.
 package walk

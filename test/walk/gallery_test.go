@@ -20,7 +20,7 @@ import (
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-var update = flag.Bool("update", false, "rewrite testdata/gallery")
+var update = flag.Bool("update", false, "rewrite testdata/gallery, or the changed cells of testdata/outages.txt")
 
 // TestGallery compares all that people read in each situation with a file, so that a change of wording shows up in review.
 func TestGallery(t *testing.T) {

@@ -187,7 +187,7 @@ func (s *site) wantMatchingLogs() {
 // TestSimSafetyJudge shows that the judge can object.
 func TestSimSafetyJudge(t *testing.T) {
 	testutil.Slow(t)
-	withSite(t, shape{priorities: []int{110, 100, 0}}, func(s *site) {
+	withSite(t, rankedAndWitness, func(s *site) {
 		j := newSafetyJudge(s)
 		s.advance(time.Minute)
 		want := func(breach string, from, to *machine) {

@@ -65,11 +65,12 @@ func (s shape) String() string {
 
 // The usual shapes. lb1 has the address at first. Among equals, the member with the highest number is next.
 var (
-	threeRanked   = shape{priorities: []int{110, 105, 100}}
-	threeEqual    = shape{priorities: []int{100, 100, 100}}
-	twoAndWitness = shape{priorities: []int{100, 100, 0}}
-	rankedPair    = shape{priorities: []int{110, 100}, pair: true}
-	equalPair     = shape{priorities: []int{100, 100}, pair: true}
+	threeRanked      = shape{priorities: []int{110, 105, 100}}
+	threeEqual       = shape{priorities: []int{100, 100, 100}}
+	twoAndWitness    = shape{priorities: []int{100, 100, 0}}
+	rankedAndWitness = shape{priorities: []int{110, 100, 0}}
+	rankedPair       = shape{priorities: []int{110, 100}, pair: true}
+	equalPair        = shape{priorities: []int{100, 100}, pair: true}
 )
 
 // withProvider returns a copy of the shape that uses the given provider.

@@ -18,8 +18,7 @@ const bursts = 6
 
 // walkShapes are the sites of the walks. The seed chooses one, and drawShape varies it.
 var walkShapes = []shape{
-	threeRanked, threeEqual,
-	{priorities: []int{110, 100, 0}},
+	threeRanked, threeEqual, rankedAndWitness,
 	rankedPair, equalPair,
 	{priorities: []int{110, 105, 100}, addresses: 2, spread: true},
 	{priorities: []int{110, 105, 100}, addresses: 2},

@@ -1,0 +1,138 @@
+package walk
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
+)
+
+const (
+	// watchTime is how long the clients are watched after the event, and sampleInterval how often.
+	watchTime      = 90 * time.Second
+	sampleInterval = 50 * time.Millisecond
+	// outageTries is how often a cell must disagree with the table before that counts. Raft's timers are not seeded, so a few cells
+	// have two distinct outcomes, such as 7 or 35 s.
+	outageTries = 4
+)
+
+// TestSimOutages plays the table of outages. A row is a site with a background, such as a slow disk, and a column is an event at
+// the holder. The test fails for each cell in which clients wait longer, or the address moves more often, than the table says.
+//
+// The table has three blind spots: it does not count an outage during the background, it causes each event at only one moment, and
+// it uses only the `lan` timers.
+//
+// With -update, the test rewrites the cells that are new or have changed. With -v, it describes each try. To play one cell:
+//
+//	BUOY_TESTS=release go test ./test/walk -v -run 'TestSimOutages/layer2,_three_ranked:_all_disks_are_slow/dies'
+func TestSimOutages(t *testing.T) {
+	testutil.Slow(t)
+	table := readOutageTable(t)
+	if *update {
+		t.Cleanup(func() { table.write(t) }) // That runs when the parallel rows have ended.
+	}
+	for _, row := range listOutageRows() {
+		t.Run(row.name, func(t *testing.T) {
+			if !row.isInGate() {
+				testutil.VerySlow(t)
+			}
+			t.Parallel()
+			for _, event := range holderEvents {
+				t.Run(event.name, func(t *testing.T) {
+					checkCell(t, table, cell{row.name, event.name}, func() outage { return playCell(t, row, event) })
+				})
+			}
+		})
+	}
+}
+
+// checkCell fails the test if play is worse than the table in each try. With -update, it stores the worst try instead, and also
+// does so if the cell is new or each try is better.
+func checkCell(t *testing.T, table *outageTable, at cell, play func() outage) {
+	t.Helper()
+	recorded, isRecorded := table.get(at)
+	if !isRecorded && !*update {
+		t.Fatalf("%s lacks this cell. Run this test with -update.", outageFile)
+	}
+	worst, hasChanged := tryCell(play, func(got outage) bool {
+		return !isRecorded || got.isWorseThan(recorded) || (*update && recorded.isWorseThan(got))
+	})
+	switch {
+	case !hasChanged:
+	case *update:
+		table.set(at, worst)
+	default:
+		t.Errorf("seconds without service/moves: up to %v, and worse than the table's %v in each of %d tries. "+
+			"If that is intended, run this test with -update, and give the reason in the commit message.", worst, recorded, outageTries)
+	}
+}
+
+// tryCell calls play until an outcome does not differ, at most outageTries times. If all outcomes differ, it returns the worst.
+func tryCell(play func() outage, differs func(outage) bool) (worst outage, allDiffer bool) {
+	for range outageTries {
+		got := play()
+		if !differs(got) {
+			return outage{}, false
+		}
+		worst.unserved = max(worst.unserved, got.unserved)
+		worst.moves = max(worst.moves, got.moves)
+		worst.hasNoFailover = worst.hasNoFailover || got.hasNoFailover
+	}
+	return worst, true
+}
+
+// playCell causes the row's background, and then the event at whichever machine holds the address by then.
+func playCell(t *testing.T, row outageRow, event holderEvent) (got outage) {
+	t.Helper()
+	withSite(t, row.shape, func(s *site) {
+		row.background.play(s)
+		var holder *machine // With layer2, this is the last holder even if it has dropped the address.
+		s.locked(func() { holder = s.cloud.holderAt(s.ips[0], time.Now()) })
+		leader := s.leader()
+		status := s.status()
+		began := time.Now()
+
+		var clients sync.WaitGroup // They need a goroutine of their own, because an event may block.
+		clients.Go(func() { got.unserved = s.measureUnserved() })
+		event.strike(holder)
+		s.advance(watchTime - time.Since(began))
+		clients.Wait()
+
+		moves := slices.DeleteFunc(s.movesSince(began, s.ips[0]), func(m move) bool { return m.asked.Sub(began) > watchTime })
+		got.moves = len(moves)
+		got.hasNoFailover = !s.canFailOver(status)
+		t.Logf("%v after the event at %.0fs, when %v held and %v led: %v; %s", got, began.Sub(s.start).Seconds(), holder, leader, moves, s.describe())
+	})
+	return got
+}
+
+// measureUnserved returns for how much of the next watchTime some clients are not served. Its samples lie between the steps of the
+// simulation, so that they do not race with them.
+func (s *site) measureUnserved() (unserved time.Duration) {
+	time.Sleep(sampleInterval / 2)
+	for range watchTime / sampleInterval {
+		if !s.allClientsServed() {
+			unserved += sampleInterval
+		}
+		time.Sleep(sampleInterval)
+	}
+	return unserved
+}
+
+// canFailOver reports whether a balancer would serve, and a member with a majority could move the address there. status tells the
+// drained members. Unlike the judge's findRescuers, it asks no daemon, and knows that a member with a stalled disk cannot vote.
+func (s *site) canFailOver(status view.Status) bool {
+	voters := slices.DeleteFunc(slices.Clone(s.machines), func(m *machine) bool { return m.daemon == nil || m.hasStalledDisk() })
+	canMove := func(leader *machine) bool {
+		heard := slices.DeleteFunc(slices.Clone(voters), func(m *machine) bool { return !leader.canReach(m) })
+		hasMajority := s.pair || 2*len(heard) > len(s.priorities)
+		return hasMajority && leader.canWrite() && slices.ContainsFunc(heard, func(target *machine) bool {
+			member, _ := status.Member(target.member.Name)
+			return target.wouldServe() && member.Drain == nil && (s.provider != layer2 || target == leader)
+		})
+	}
+	return s.checkLocked(func() bool { return slices.ContainsFunc(voters, canMove) })
+}
