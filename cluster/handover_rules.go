@@ -36,14 +36,18 @@ type handoverRules struct {
 	// backoffs says, by member ID, until when a member must not be asked to take over. With Config.Local, other members get the
 	// addresses during that time. The backoff outlives a term.
 	backoffs map[string]backoff
-	disputes map[string]disputeCount // by member ID
-	asked    string                  // the member that was last asked to take over, until another term begins
-	search   leaderSearch            // of the present term
-	stranded backoff                 // limits the handovers to a better informed leader
+	// failbacks is like backoffs, for the handovers that only served a failback. It delays no handover that is needed, because a
+	// member that is too slow for a failback may still be the best one, or the only one, in a failover.
+	failbacks   map[string]backoff
+	disputes    map[string]disputeCount // by member ID
+	asked       string                  // the member that was last asked to take over, until another term begins
+	wasFailback bool                    // the last handover only served a failback
+	search      leaderSearch            // of the present term
+	stranded    backoff                 // limits the handovers to a better informed leader
 }
 
 func newHandoverRules() handoverRules {
-	return handoverRules{backoffs: map[string]backoff{}, disputes: map[string]disputeCount{}}
+	return handoverRules{backoffs: map[string]backoff{}, failbacks: map[string]backoff{}, disputes: map[string]disputeCount{}}
 }
 
 // backoff is how often something has failed in a row, and when it may be tried again.
@@ -103,6 +107,9 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 		if isSelf(candidate) {
 			return facts.isStopping
 		}
+		if facts.needsHandover() {
+			return h.backoffs[candidate.Member.ID].until.After(facts.now)
+		}
 		return h.isDelayed(candidate.Member.ID, facts.now)
 	})
 	others := slices.DeleteFunc(slices.Clone(facts.leaders), isSelf)
@@ -128,6 +135,7 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 		return choice
 	}
 	h.asked = best.Member.ID
+	h.wasFailback = facts.isFailback()
 	choice.next = &best
 	choice.isDue = isDue
 	choice.isDisputed = facts.isDisputed(best.Member.ID, isDue)
@@ -159,6 +167,17 @@ func (h *handoverRules) findBetterInformed(facts leaderFacts) (informed *placeme
 	})
 	h.search.running = len(unheard) > 0
 	return nil, unheard
+}
+
+// isFailback reports whether a handover would only serve to move the address from a healthy holder to a preferred member.
+func (f leaderFacts) isFailback() bool {
+	preemptions := []fsm.Code{fsm.ReasonOutranked, fsm.ReasonOwner, fsm.ReasonFewer}
+	return !f.isStopping && slices.Contains(preemptions, f.First().Reason.Code)
+}
+
+// needsHandover reports whether another member must take over for more than a failback.
+func (f leaderFacts) needsHandover() bool {
+	return (f.isStopping || f.needsOtherLeader) && !f.isFailback()
 }
 
 func (f leaderFacts) hasStrandedAddress() bool {
@@ -198,14 +217,32 @@ func (f leaderFacts) isDisputed(id string, isDue bool) bool {
 	return f.termBegan.Sub(f.askedToLeadAt) < shortTerm
 }
 
-// isDelayed reports whether the member id must not be asked to take over now.
+// isDelayed reports whether one of the two backoffs of the member id is still running.
 func (h *handoverRules) isDelayed(id string, now time.Time) bool {
-	return h.backoffs[id].until.After(now)
+	return h.backoffs[id].until.After(now) || h.failbacks[id].until.After(now)
+}
+
+// listDelays returns, by member ID, until when each member is delayed. It leaves out those that are not delayed now.
+func (h *handoverRules) listDelays(now time.Time) map[string]time.Time {
+	delays := map[string]time.Time{}
+	for _, backoffs := range []map[string]backoff{h.backoffs, h.failbacks} {
+		for id, delay := range backoffs {
+			if delay.until.After(now) && delay.until.After(delays[id]) {
+				delays[id] = delay.until
+			}
+		}
+	}
+	return delays
+}
+
+// hasFailedBefore reports whether the member id did not take over when it was last asked.
+func (h *handoverRules) hasFailedBefore(id string) bool {
+	return h.backoffs[id].failures > 0 || h.failbacks[id].failures > 0
 }
 
 // hasFailedToTakeOver reports whether the member id is delayed because it has not taken over, and not because of a dispute.
 func (h *handoverRules) hasFailedToTakeOver(id string, now time.Time) bool {
-	return h.isDelayed(id, now) && h.backoffs[id].failures > 0
+	return h.isDelayed(id, now) && h.hasFailedBefore(id)
 }
 
 // noteSearch notes the end of a search. found is the ID of a member that hears more balancers, or "".
@@ -237,19 +274,31 @@ func (h *handoverRules) noteLeader(id string) (passedOver string) {
 		return passedOver
 	}
 	h.backoffs[id] = backoff{until: h.backoffs[id].until} // This keeps a delay that noteDispute has set.
+	delete(h.failbacks, id)
 	return ""
 }
 
 // noteFailure notes that the member id has not taken over, and returns how long the next attempt must wait.
 func (h *handoverRules) noteFailure(id string, now time.Time) time.Duration {
-	failures := h.backoffs[id].failures
+	backoffs := h.backoffs
+	if h.wasFailback {
+		backoffs = h.failbacks
+	}
+	failures := backoffs[id].failures
 	delay := clock.Backoff(handoverRetryDelay, maxHandoverRetryDelay, failures)
-	h.backoffs[id] = backoff{failures + 1, now.Add(delay)}
+	backoffs[id] = backoff{failures + 1, now.Add(delay)}
 	return delay
+}
+
+// clearBackoffs lets the member id be asked to take over at once.
+func (h *handoverRules) clearBackoffs(id string) {
+	delete(h.backoffs, id)
+	delete(h.failbacks, id)
 }
 
 // forget deletes what is kept about the members for which hasLeft returns true.
 func (h *handoverRules) forget(hasLeft func(id string) bool) {
 	maps.DeleteFunc(h.backoffs, func(id string, _ backoff) bool { return hasLeft(id) })
+	maps.DeleteFunc(h.failbacks, func(id string, _ backoff) bool { return hasLeft(id) })
 	maps.DeleteFunc(h.disputes, func(id string, _ disputeCount) bool { return hasLeft(id) })
 }

@@ -56,6 +56,10 @@ func TestChooseLeader(t *testing.T) {
 		choose      change = func(h *handoverRules, f *leaderFacts) { h.chooseLeader(*f) }
 		newTerm     change = func(_ *handoverRules, f *leaderFacts) { f.termBegan, f.leadsSince = f.now, f.now }
 		wasAsked    change = func(_ *handoverRules, f *leaderFacts) { f.askedToLeadAt = f.now }
+		ownerBack   change = func(_ *handoverRules, f *leaderFacts) { f.Placements[0].Reason.Code = fsm.ReasonOwner }
+		failback    change = func(_ *handoverRules, f *leaderFacts) { f.Placements[0].Reason.Code = fsm.ReasonOutranked }
+		failover    change = func(_ *handoverRules, f *leaderFacts) { f.Placements[0].Reason.Code = fsm.ReasonIneligible }
+		lb1Elected  change = func(h *handoverRules, _ *leaderFacts) { h.noteLeader("lb1") }
 		localWait   change = func(_ *handoverRules, f *leaderFacts) {
 			f.Local, f.Placements[0].Leave, f.Placements[0].Next = true, true, f.now.Add(time.Second)
 		}
@@ -78,6 +82,24 @@ func TestChooseLeader(t *testing.T) {
 		{"and then longer", []change{lb1Failed, lb1Failed, wait(time.Second)}, "stays"},
 		{"a node that stops takes a worse member", []change{lb1Failed, stopping}, "lb3 due"},
 		{"if there is one", []change{lb1Failed, lb3Failed, stopping}, "stays alone"},
+
+		{"a failed failback delays the next one", []change{stuck, failback, choose, lb1Failed}, "stays"},
+		{"but no failover", []change{stuck, failback, choose, lb1Failed, failover}, "lb1 due"},
+		{"nor one to the owner of the address", []change{stuck, ownerBack, choose, lb1Failed, failover}, "lb1 due"},
+		{"nor a stop", []change{stuck, failback, choose, lb1Failed, stopping}, "lb1 due"},
+		{"a failed failover delays the next one", []change{stuck, failback, choose, lb1Failed, failover, choose, lb1Failed}, "stays"},
+		{
+			"for a second, however many failbacks have failed",
+			[]change{stuck, failback, choose, lb1Failed, lb1Failed, failover, choose, lb1Failed, wait(time.Second)}, "lb1 due",
+		},
+		{
+			"and it does not shorten the delay of the failbacks",
+			[]change{stuck, failback, choose, lb1Failed, lb1Failed, failover, choose, lb1Failed, wait(time.Second), failback}, "stays",
+		},
+		{
+			"the delay of a failback ends when the member takes over",
+			[]change{stuck, failback, choose, lb1Failed, failover, choose, lb1Elected, failback}, "lb1 due",
+		},
 
 		{"handing back at once is a dispute", []change{newTerm, wasAsked}, "lb1 disputed"},
 		{"but not after an ordinary election", []change{newTerm}, "lb1"},

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -172,11 +173,7 @@ func (l *loop) addCloudAnswers(viewAddr *placement.Address, current reading) {
 	if !l.cfg.Local {
 		return
 	}
-	for id, delay := range l.handovers.backoffs {
-		if delay.until.After(current.now) { // the member would have to lead to get the address
-			viewAddr.Refused[id] = delay.until
-		}
-	}
+	maps.Copy(viewAddr.Refused, l.handovers.listDelays(current.now)) // These members would have to lead to get the address.
 	if _, refused := viewAddr.Refused[viewAddr.Holder]; refused && viewAddr.Holder != l.cfg.Member.ID {
 		// The former leader has found that the holder does not have the address. If this leader had to verify that first, it
 		// would hand the leadership back at once.

@@ -34,8 +34,18 @@ func (t *Transport) noteVoteRequest(id string) (done func()) {
 // mustRefusePreVote reports whether the member id would disturb an election in which this node takes part, if it stood now.
 func (t *Transport) mustRefusePreVote(id string) bool {
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.IsVoting() || t.openVoteRequests[id] > 0
+	awaitsVote := t.openVoteRequests[id] > 0
+	t.mu.Unlock()
+	return t.IsVoting() || awaitsVote || t.isAboutToAskAgain(id)
+}
+
+// isAboutToAskAgain reports whether the member id has just voted for this node too late, and this node is still a candidate. The
+// vote was probably late because that member's disk is slow, so this node's next round should come before the member's own.
+func (t *Transport) isAboutToAskAgain(id string) bool {
+	t.lateVote.mu.Lock()
+	defer t.lateVote.mu.Unlock()
+	isRecent := time.Since(t.lateVote.at) < 2*t.Timing.Election // the longest round on fast disks
+	return t.lateVote.voter == id && isRecent && t.Replica.Raft.State() == raft.Candidate
 }
 
 // refusePreVote answers a pre-vote with a refusal, without waiting for raft's main loop.

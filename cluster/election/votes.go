@@ -25,9 +25,10 @@ const (
 
 // lateVote is the last vote that was granted to this node too late for its round of the election.
 type lateVote struct {
-	mu   sync.Mutex // also serialises the changes of raft's election timeout
-	took time.Duration
-	at   time.Time
+	mu    sync.Mutex // also serialises the changes of raft's election timeout
+	voter string     // the member's ID
+	took  time.Duration
+	at    time.Time
 }
 
 // RequestPreVote asks whether the member would vote for this node. raft asks only once in each election timeout. So while that
@@ -63,7 +64,7 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *r
 		err := retryOnClosedStream(func() error { return t.RaftTransport.RequestVote(id, to, args, resp) }, t.isOpen)
 		if err == nil {
 			if resp.Granted {
-				t.noteVote(time.Since(began))
+				t.noteVote(string(id), time.Since(began))
 			}
 			return nil
 		}
@@ -84,12 +85,12 @@ func (t *Transport) isCandidateIn(term uint64) bool {
 }
 
 // noteVote lengthens the election timeout if a voter has taken too long for the present timeout.
-func (t *Transport) noteVote(took time.Duration) {
+func (t *Transport) noteVote(voter string, took time.Duration) {
 	if t.ownVoteTime()+took <= t.electionTimeout() || t.Replica.Raft.State() != raft.Candidate {
 		return
 	}
 	t.lateVote.mu.Lock()
-	t.lateVote.took, t.lateVote.at = took, time.Now()
+	t.lateVote.voter, t.lateVote.took, t.lateVote.at = voter, took, time.Now()
 	t.lateVote.mu.Unlock()
 	t.updateElectionTimeout()
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// The tests of this file have slow disks on all members. TestFiguresOfSlowDisks measures how long the failovers take.
+// The tests of this file have slow disks. TestFiguresOfSlowDisks measures how long the failovers take.
 
 // ordinaryElection is how long a survivor may still say OK after the leader was lost, with a reserve for a busy host.
 const ordinaryElection = 4 * time.Second
@@ -95,6 +95,31 @@ func TestHistorySharedStorageStalls(t *testing.T) {
 	s.wantNoHarm(func() { time.Sleep(2 * time.Minute) })
 	t.Logf("stalls that the holder has noticed: %s", s.machines[0].runIgnoringStatus("journalctl --unit buoy | grep -c 'cannot write to the data'"))
 	s.awaitGreen()
+}
+
+// TestHistoryFailoverAfterFailedFailbacks has two balancers and a witness on layer2. The preferred balancer returns with a slow disk,
+// so its failbacks fail, and wait longer each time. Then it is the only member that can serve.
+func TestHistoryFailoverAfterFailedFailbacks(t *testing.T) {
+	s := newSceneWithSlowDisks(t)
+	s.bootOnLayer2()
+	lb1, lb2, witness := s.machines[0], s.machines[1], s.machines[2]
+	witness.run("apt purge --yes haproxy")
+	s.setUp()
+	lb1.run("sed -i '/^priority:/d' /etc/buoy/buoy.yaml; echo 'priority: 110' >>/etc/buoy/buoy.yaml; systemctl stop buoy")
+	s.awaitServedBy("lb2")
+	lb1.setFsyncDelay(250 * time.Millisecond)
+	lb1.run("systemctl start buoy")
+	for _, delay := range []string{"4s", "16s", "32s"} { // Each step is within the limit of one wait.
+		lb2.awaitOutput("a failback fails, and the next waits "+delay, "journalctl --unit buoy", "again_in="+delay)
+	}
+	gap := s.measureGap(func() {
+		lb2.run("systemctl stop haproxy")
+		s.awaitServedBy("lb1")
+	})
+	t.Logf("no answer for %v", gap)
+	if gap >= 10*time.Second {
+		t.Error("want less than 10 s")
+	}
 }
 
 // setUpWithFsyncDelay runs `buoy setup` on three machines whose fsync takes this long, and waits until they are at rest.

@@ -99,6 +99,47 @@ var slowDisks = []history{
 		s.wantHolder(s.lb(2), 5*time.Second)
 		s.wantMoves(0, time.Minute)
 	}},
+	{"failed failbacks delay no failover", onShapes(rankedAndWitness.withProvider(layer2), rankedAndWitness.withProvider(layer2).withSetupTiming()), func(s *site) {
+		s.lb(1).returnWithDisk(verySlowFsync)
+		s.wantHolder(s.lb(2), 0)
+		s.lb(2).setFaults(haproxyDies)
+		s.wantHolder(s.lb(1), 10*time.Second)
+	}},
+	{"failed failbacks delay no second failover", onShapes(rankedAndWitness.withProvider(layer2)), func(s *site) {
+		s.lb(1).returnWithDisk(verySlowFsync)
+		s.lb(2).setFaults(haproxyDies)
+		s.wantHolder(s.lb(1), 10*time.Second)
+		s.lb(2).setFaults(func(f *faults) { f.haproxyDead = false })
+		s.advance(5 * time.Second)
+		s.lb(1).setFaults(haproxyDies)
+		s.wantHolder(s.lb(2), 5*time.Second)
+		s.lb(1).setFaults(func(f *faults) { f.haproxyDead = false })
+		s.advance(5 * time.Second)
+		s.lb(2).setFaults(haproxyDies)
+		s.wantHolder(s.lb(1), 15*time.Second) // The address first stays for 5 s, because lb1 has failed recently too.
+	}},
+	{"a short fault does not restart the failbacks to a member that cannot be elected", onShapes(shape{priorities: []int{110, 105, 0, 0, 0}, provider: layer2}), func(s *site) {
+		s.lb(1).powerOff()
+		s.advance(20 * time.Second)
+		for _, witness := range s.machines[2:5] {
+			s.lb(1).cutFrom(witness)
+		}
+		s.lb(1).startDaemon()
+		s.advance(backgroundTime) // Each failback deposes the leader, so they become rare.
+		term := s.status().Raft.Term
+		s.lb(2).setFaults(haproxyDies)
+		s.advance(time.Second)
+		s.lb(2).setFaults(func(f *faults) { f.haproxyDead = false })
+		s.advance(time.Minute)
+		if elections := s.status().Raft.Term - term; elections > 7 { // One failover and one failback may have been tried.
+			s.failf("%d elections; %s", elections, s.describe())
+		}
+	}},
+	{"the target of a drain does not wait for a member whose failbacks have failed", onShapes(threeRanked.withProvider(layer2)), func(s *site) {
+		s.lb(1).returnWithDisk(verySlowFsync)
+		s.lb(2).tryToDrain()
+		s.wantHolder(s.lb(3), 2*time.Second)
+	}},
 	{"a transfer waits for the slow disk of its target", onShapes(threeRanked.withProvider(layer2)), func(s *site) {
 		s.slowDownAndWait(200*time.Millisecond, s.lb(2))
 		_ = s.sendRequest(fsm.Request{Kind: fsm.RequestTransfer, Target: "lb2"}) // The slow election outlasts the request.

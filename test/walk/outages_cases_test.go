@@ -47,6 +47,7 @@ var holderEvents = []holderEvent{
 type background struct {
 	name        string
 	isAboutDisk bool
+	layer2Limit time.Duration // With layer2, clients must wait for less than this, whatever the table says. 0 means no limit.
 	play        func(s *site)
 }
 
@@ -59,6 +60,12 @@ type outageRow struct {
 
 // isInGate reports whether the gate plays the row. With layer2, a move needs an election, so disks matter most there.
 func (r outageRow) isInGate() bool { return r.shape.provider == layer2 && r.background.isAboutDisk }
+
+// exceedsLimit reports whether clients wait longer in o than they ever may in this row.
+func (r outageRow) exceedsLimit(o outage) bool {
+	limit := r.background.layer2Limit
+	return r.shape.provider == layer2 && limit > 0 && o.unserved >= limit
+}
 
 func listOutageRows() (rows []outageRow) {
 	for _, site := range outageSites {
@@ -81,7 +88,9 @@ var siteBackgrounds = []background{
 		s.advance(backgroundTime)
 	}},
 	{name: "lb1 has returned", play: func(s *site) { s.lb(1).returnWithDisk(0) }},
-	{name: "lb1 has returned with a slow disk", isAboutDisk: true, play: func(s *site) { s.lb(1).returnWithDisk(verySlowFsync) }},
+	{name: "lb1 has returned with a slow disk", isAboutDisk: true, layer2Limit: 10 * time.Second, play: func(s *site) {
+		s.lb(1).returnWithDisk(verySlowFsync) // With layer2 and ranks, its failbacks fail.
+	}},
 	{name: "lb2 has just got a transfer", play: func(s *site) {
 		s.mustRequest(fsm.RequestTransfer, s.lb(2))
 		s.advance(10 * time.Second)

@@ -42,26 +42,32 @@ func TestSimOutages(t *testing.T) {
 			t.Parallel()
 			for _, event := range holderEvents {
 				t.Run(event.name, func(t *testing.T) {
-					checkCell(t, table, cell{row.name, event.name}, func() outage { return playCell(t, row, event) })
+					checkCell(t, table, row, event)
 				})
 			}
 		})
 	}
 }
 
-// checkCell fails the test if play is worse than the table in each try. With -update, it stores the worst try instead, and also
-// does so if the cell is new or each try is better.
-func checkCell(t *testing.T, table *outageTable, at cell, play func() outage) {
+// checkCell fails the test if each try is worse than the table, or exceeds the row's limit. With -update, it stores the worst try
+// instead, and also does so if the cell is new or each try is better.
+func checkCell(t *testing.T, table *outageTable, row outageRow, event holderEvent) {
 	t.Helper()
+	at := cell{row.name, event.name}
 	recorded, isRecorded := table.get(at)
 	if !isRecorded && !*update {
 		t.Fatalf("%s lacks this cell. Run this test with -update.", outageFile)
 	}
+	play := func() outage { return playCell(t, row, event) }
 	worst, hasChanged := tryCell(play, func(got outage) bool {
-		return !isRecorded || got.isWorseThan(recorded) || (*update && recorded.isWorseThan(got))
+		isWorse := got.isWorseThan(recorded) || row.exceedsLimit(got)
+		isBetter := recorded.isWorseThan(got) || row.exceedsLimit(recorded)
+		return !isRecorded || isWorse || (*update && isBetter)
 	})
 	switch {
 	case !hasChanged:
+	case row.exceedsLimit(worst):
+		t.Errorf("seconds without service/moves: up to %v, but this row must stay below %v", worst, row.background.layer2Limit)
 	case *update:
 		table.set(at, worst)
 	default:
