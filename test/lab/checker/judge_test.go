@@ -221,6 +221,13 @@ func TestJudge(t *testing.T) {
 
 		{"P7: a member is lost", func(h *history) { h.Samples[5].Members = []string{"lb1", "lb2"} }, "P7", []string{"P7 at 30s", "lb2 does not list lb3", "joined at 1s"}},
 		{"P7: a vote is lost", func(h *history) { h.Samples[5].Voters = 2 }, "P7", []string{"lb2 counts 2 voters, and 3"}},
+		{"P7: a fourth member is switched off, and does not vote", withFourthMember(true, 60*s), "", nil},
+		{"P7: a fourth member has crashed, and does not vote", withFourthMember(false, 60*s), "P7", []string{"counts 3 voters, and 4"}},
+		{"P7: a fourth member is back, and does not vote", withFourthMember(true, 51*s), "P7", []string{"P7 at 55s", "counts 3 voters, and 4"}},
+		{"P7: one of three is switched off, and does not vote", cutAt(60*s, func(h *history) {
+			h.truth(50*s, "stop lb3", checker.Truth{Planned: true}).daemon("lb3", false)
+			h.Samples[10].Voters = 2
+		}), "P7", []string{"counts 2 voters, and 3"}},
 		{"P7: a member was removed", func(h *history) {
 			h.Acks = append(h.Acks, checker.Ack{At: 25 * s, Member: "lb3", Left: true})
 			for i := range h.Samples[5:] {
@@ -299,4 +306,18 @@ func duel(free int, took time.Duration) func(*history) {
 		}
 		h.End = at
 	}
+}
+
+// withFourthMember has lb4 join, be down from 50 s until back, and lack its vote at 55 s.
+func withFourthMember(isCleanStop bool, back time.Duration) func(*history) {
+	return cutAt(65*s, func(h *history) {
+		h.Acks = append(h.Acks, checker.Ack{At: 42 * s, Member: "lb4"})
+		for i := range h.Samples {
+			h.Samples[i].Members, h.Samples[i].Voters = append(h.Samples[i].Members, "lb4"), 4
+		}
+		h.Samples[10].Voters = 3
+		h.truth(42*s, "lb4 joins", checker.Truth{}).change("lb4", func(c *checker.Condition) { c.Daemon, c.Voter = true, true })
+		h.truth(50*s, "lb4 is down", checker.Truth{Planned: isCleanStop}).daemon("lb4", false)
+		h.truth(back, "lb4 is back", checker.Truth{}).daemon("lb4", true)
+	})
 }

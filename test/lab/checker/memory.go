@@ -49,7 +49,8 @@ func (c *court) leaders() []Sample {
 	return out
 }
 
-// members: who has joined is listed and counted, until it is to leave.
+// members: who has joined is listed and counted, until it is to leave. A member that is switched off need not be counted, but
+// three voters always remain.
 func (c *court) members(leads []Sample) {
 	for _, s := range leads {
 		joined := map[string]bool{}
@@ -67,10 +68,34 @@ func (c *court) members(leads []Sample) {
 				delete(joined, a.Member) // once is enough
 			}
 		}
-		if s.Voters < len(joined) && (!c.Setup.Pair || len(joined) != 2 || s.Voters != 1) {
+		switchedOn := 0
+		for member := range joined {
+			if !c.wasSwitchedOff(member, s.At-voteReturns, s.At) {
+				switchedOn++
+			}
+		}
+		minVoters := max(switchedOn, min(len(joined), 3))
+		if s.Voters < minVoters && (!c.Setup.Pair || len(joined) != 2 || s.Voters != 1) {
 			c.complain("P7", s.At, "leader %s counts %d voters, and %d members have joined", s.Node, s.Voters, len(joined))
 		}
 	}
+}
+
+// voteReturns is how soon a member that was switched off votes again after its start. The leader looks each second.
+const voteReturns = 2*time.Second + lag
+
+// wasSwitchedOff reports whether the daemon of node was down after a clean stop at some time in [from, to].
+func (c *court) wasSwitchedOff(node string, from, to time.Duration) bool {
+	wasDown, isOff := false, false
+	for _, s := range c.spells {
+		if isDown := s.down(node); isDown != wasDown {
+			wasDown, isOff = isDown, isDown && s.Planned
+		}
+		if isOff && s.At <= to && s.until >= from {
+			return true
+		}
+	}
+	return false
 }
 
 // backwards reports a value that can only grow and has shrunk.
