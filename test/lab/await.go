@@ -20,6 +20,7 @@ func (w *World) AwaitRest(ctx context.Context) error {
 	defer giveUp(nil)
 	// The last time when something was left to do, and when the address was not stranded.
 	moving, content := time.Now(), time.Now()
+	began := time.Now()
 	err := sandbox.Poll(ctx, "the lab to settle", func(ctx context.Context) error {
 		if !w.system.Stranded(w) {
 			content = time.Now()
@@ -28,7 +29,7 @@ func (w *World) AwaitRest(ctx context.Context) error {
 		}
 		if err := w.atRest(ctx); err != nil {
 			moving = time.Now()
-			return errors.Join(err, w.transferBack(ctx))
+			return errors.Join(err, w.transferBack(ctx, time.Since(began)))
 		}
 		if time.Since(moving) < restFor {
 			return errors.New("it has settled only just now")
@@ -68,14 +69,14 @@ func (w *World) atRest(ctx context.Context) error {
 }
 
 // transferBack has an operator move the address to the best balancer if buoy keeps it from there because of earlier faults, like
-// a person who has repaired that balancer and does not want to wait.
-func (w *World) transferBack(ctx context.Context) error {
+// a person who has repaired that balancer and does not want to wait. waited is how long the lab has waited for rest so far.
+func (w *World) transferBack(ctx context.Context, waited time.Duration) error {
 	best, holder := w.best(), w.Holder()
 	if best == nil || holder == nil || best == holder {
 		return nil
 	}
 	s, err := w.leaderBeside(holder).Status(ctx)
-	if err != nil || !isFailbackDelayed(s) {
+	if err != nil || !isFailbackDelayed(s, waited) {
 		return nil // After an error, it is not buoy, or busy.
 	}
 	w.Note("buoy transfer "+best.Name, Cause{MayMove: true, Planned: true})
@@ -83,8 +84,12 @@ func (w *World) transferBack(ctx context.Context) error {
 }
 
 // isFailbackDelayed reports whether an address stays away from a preferred member because of earlier faults.
-func isFailbackDelayed(status view.Status) bool {
+func isFailbackDelayed(status view.Status, waited time.Duration) bool {
 	reasons := []fsm.Code{fsm.ReasonDamped, fsm.ReasonOnTrial, fsm.ReasonWasSilent}
+	if waited > probesSteady {
+		// This reason normally ends by itself within seconds. But it lasts up to 90 s if two faults have each cost a probe.
+		reasons = append(reasons, fsm.ReasonMayNotBeReached)
+	}
 	return slices.ContainsFunc(status.Addresses, func(addr view.Address) bool {
 		return addr.Wait != nil && slices.Contains(reasons, addr.Wait.Code)
 	})

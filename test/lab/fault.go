@@ -47,6 +47,8 @@ type Fault struct {
 	Public bool
 	// Upgraded: it needs a second build of the daemon.
 	Upgraded bool
+	// Equal: it needs balancers of the same priority.
+	Equal bool
 	// Hold is how long it lasts at least; 0 is until the address has moved.
 	Hold time.Duration
 	// Long is how long it may last beyond what others do, for one that goes through many

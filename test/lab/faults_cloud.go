@@ -184,8 +184,11 @@ func drift(key, title string, after time.Duration) Fault {
 	}
 }
 
-// duel moves the address away again whenever it is back. From the fourth time
-// on, buoy waits before it asks again.
+// arrivalSeen is how long after a move buoy has seen the address in the new holder's metadata, which it reads each second, and
+// room. Until then, it takes an answer that names the former holder for an outdated one.
+const arrivalSeen = metadataLag + 2*time.Second
+
+// duel moves the address away again whenever buoy has seen it come back. From the fourth time on, buoy waits before it asks again.
 func duel() Fault {
 	const rounds = 5
 	return Fault{
@@ -194,7 +197,7 @@ func duel() Fault {
 		Begin: func(ctx context.Context, s *Scene) error {
 			for range rounds {
 				s.Note("another client moves the address", Cause{Drift: true})
-				if err := errors.Join(s.Cloud.Steal(FloatingIP, stranger), s.awaitFit(ctx)); err != nil {
+				if err := errors.Join(s.Cloud.Steal(FloatingIP, stranger), s.AwaitRest(ctx), pause(ctx, arrivalSeen)); err != nil {
 					return err
 				}
 			}

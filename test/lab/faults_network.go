@@ -83,11 +83,13 @@ func networkFaults() []Fault {
 		},
 		{
 			Key: "cloud-lost", Title: "holder cut from the cloud, not from its peers", Moves: true,
-			Note: "The client comes through the cloud, too.",
+			Note: "The client and the backend are behind the cloud's router, too.",
 			Begin: func(_ context.Context, s *Scene) error {
+				s.Victim.cond.Blocked = true // Its HAProxy answers, but it has lost its servers and its client path.
 				s.cut(s.Victim.Name+" cut from the cloud", func() {
 					s.Switch.SpoilBoth(s.Victim.Name, s.Router.Name, cutLine)
 				})
+				s.onEnd(func() { s.Victim.cond.Blocked = false })
 				return nil
 			},
 		},

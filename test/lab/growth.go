@@ -38,7 +38,7 @@ func growthFaults() []Fault {
 		},
 		{
 			Key: "two-releases", Title: "one daemon of another build, which leads for a while; a balancer joins", Moves: true,
-			Upgraded: true, Long: settleTimeout,
+			Upgraded: true, Equal: true, Long: settleTimeout,
 			Begin: func(ctx context.Context, s *Scene) error {
 				if err := s.exchange(ctx, s.Others[0]); err != nil {
 					return err

@@ -61,16 +61,19 @@ func Parts() []Part {
 	hinted.Verify = DefaultVerify
 	unhinted := hinted
 	unhinted.NoHints = true
+	shortGrace := lan
+	shortGrace.BuoyConfig = "restart_grace: 5s" // The default would use 10 of the 12 s that P2 allows.
 	return []Part{
 		// Planned moves come first: a balancer that has just failed twice does not preempt.
 		{Name: "three balancers", Options: lan, Faults: []string{
 			"transfer", "drained", "preempted", "left", "rolling-restart", "rolling-upgrade",
 			"haproxy-killed", "haproxy-hung", "haproxy-stopped", "haproxy-reloaded", "haproxy-paused",
 			"haproxy-reload-failed", "haproxy-full", "stats-busy",
-			"daemon-killed", "daemon-lost", "daemon-killed-asking", "daemon-stopped", "daemon-hung", "daemon-restarted", "all-killed",
+			"daemon-killed", "daemon-killed-asking", "daemon-stopped", "daemon-hung", "daemon-restarted", "all-killed",
 			"paused", "unplugged", "silent", "mute", "deaf", "leader-alone", "bridge", "cloud-lost",
 			"saturated", "duplicates", "disk-full", "disk-full-failover", "each-lost",
 		}},
+		{Name: "three balancers, restart_grace: 5s", Options: shortGrace, Faults: []string{"daemon-lost"}},
 		{Name: "three balancers, the cloud broken", Options: lan, Faults: []string{
 			"api-401", "api-403", "api-404", "api-422", "api-429", "api-500", "api-html", "api-redirect", "api-empty", "api-cut",
 			"api-slow", "api-hangs", "api-lost", "api-errored", "api-gone", "api-done", "droplet-busy",
@@ -104,7 +107,7 @@ func upgrades(faults ...string) Part {
 	return Part{Name: "the previous release, upgraded and back", Options: o, Faults: faults, Upgrade: true}
 }
 
-// ShortParts are what the release check runs: one fault of each kind.
+// ShortParts are what `buoy-lab run --short` runs: one fault of each kind.
 func ShortParts() []Part {
 	lan := Options{Balancers: 3, Assign: 200 * time.Millisecond}
 	return []Part{{Name: "three balancers", Options: lan, Faults: []string{
@@ -150,6 +153,7 @@ func (l *Lab) part(ctx context.Context, number int, p Part) (suffered int, err e
 		}
 		faults = append(faults, f)
 		o.Stepped = o.Stepped || f.Stepped
+		o.Equal = o.Equal || f.Equal
 		upgraded = upgraded || f.Upgraded
 		if f.Public {
 			o.Public = DigitalOcean
