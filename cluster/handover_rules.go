@@ -36,9 +36,11 @@ type handoverRules struct {
 	// backoffs says, by member ID, until when a member must not be asked to take over. With Config.Local, other members get the
 	// addresses during that time. The backoff outlives a term.
 	backoffs map[string]backoff
-	// failbacks is like backoffs, for the handovers that only served a failback. It delays no handover that is needed, because a
-	// member that is too slow for a failback may still be the best one, or the only one, in a failover.
-	failbacks   map[string]backoff
+	// failbackBackoffs is the same for handovers that only served a failback. It is kept apart because it must not delay a
+	// failover: see mayAsk.
+	failbackBackoffs map[string]backoff
+	// hasDeposed has the IDs of the members whose last attempt ended this node's term, although they were not elected.
+	hasDeposed  map[string]bool
 	disputes    map[string]disputeCount // by member ID
 	asked       string                  // the member that was last asked to take over, until another term begins
 	wasFailback bool                    // the last handover only served a failback
@@ -47,7 +49,10 @@ type handoverRules struct {
 }
 
 func newHandoverRules() handoverRules {
-	return handoverRules{backoffs: map[string]backoff{}, failbacks: map[string]backoff{}, disputes: map[string]disputeCount{}}
+	return handoverRules{
+		backoffs: map[string]backoff{}, failbackBackoffs: map[string]backoff{},
+		hasDeposed: map[string]bool{}, disputes: map[string]disputeCount{},
+	}
 }
 
 // backoff is how often something has failed in a row, and when it may be tried again.
@@ -107,10 +112,7 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 		if isSelf(candidate) {
 			return facts.isStopping
 		}
-		if facts.needsHandover() {
-			return h.backoffs[candidate.Member.ID].until.After(facts.now)
-		}
-		return h.isDelayed(candidate.Member.ID, facts.now)
+		return !h.mayAsk(candidate.Member.ID, facts)
 	})
 	others := slices.DeleteFunc(slices.Clone(facts.leaders), isSelf)
 	choice.isAlone = len(others) == 0
@@ -135,11 +137,26 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 		return choice
 	}
 	h.asked = best.Member.ID
+	delete(h.hasDeposed, h.asked)
 	h.wasFailback = facts.isFailback()
 	choice.next = &best
 	choice.isDue = isDue
 	choice.isDisputed = facts.isDisputed(best.Member.ID, isDue)
 	return choice
+}
+
+// mayAsk reports whether the member id may be asked to take over now. A member that is too slow for a failback may still be the
+// best one, or the only one, when a handover is needed.
+func (h *handoverRules) mayAsk(id string, facts leaderFacts) bool {
+	switch {
+	case h.backoffs[id].until.After(facts.now):
+		return false
+	case !h.failbackBackoffs[id].until.After(facts.now):
+		return true
+	case h.hasDeposed[id] && facts.mayHolderServe():
+		return false // With layer2, another election in vain would take the address from clients that are still served.
+	}
+	return facts.needsMoreThanFailback()
 }
 
 // findBetterInformed returns a member that should lead because an address is stranded, and the member hears a balancer that this
@@ -169,15 +186,21 @@ func (h *handoverRules) findBetterInformed(facts leaderFacts) (informed *placeme
 	return nil, unheard
 }
 
-// isFailback reports whether a handover would only serve to move the address from a healthy holder to a preferred member.
+// isFailback reports whether a handover would only serve to move the address to a member that is preferred to its holder.
 func (f leaderFacts) isFailback() bool {
 	preemptions := []fsm.Code{fsm.ReasonOutranked, fsm.ReasonOwner, fsm.ReasonFewer}
 	return !f.isStopping && slices.Contains(preemptions, f.First().Reason.Code)
 }
 
-// needsHandover reports whether another member must take over for more than a failback.
-func (f leaderFacts) needsHandover() bool {
+// needsMoreThanFailback reports whether another member must take over for more than a failback.
+func (f leaderFacts) needsMoreThanFailback() bool {
 	return (f.isStopping || f.needsOtherLeader) && !f.isFailback()
+}
+
+// mayHolderServe reports whether the address is to leave a holder that probably still serves clients.
+func (f leaderFacts) mayHolderServe() bool {
+	code := f.First().Reason.MoveCode()
+	return !f.isStopping && (code == fsm.ReasonDrained || code == fsm.ReasonDegraded)
 }
 
 func (f leaderFacts) hasStrandedAddress() bool {
@@ -219,13 +242,13 @@ func (f leaderFacts) isDisputed(id string, isDue bool) bool {
 
 // isDelayed reports whether one of the two backoffs of the member id is still running.
 func (h *handoverRules) isDelayed(id string, now time.Time) bool {
-	return h.backoffs[id].until.After(now) || h.failbacks[id].until.After(now)
+	return h.backoffs[id].until.After(now) || h.failbackBackoffs[id].until.After(now)
 }
 
 // listDelays returns, by member ID, until when each member is delayed. It leaves out those that are not delayed now.
 func (h *handoverRules) listDelays(now time.Time) map[string]time.Time {
 	delays := map[string]time.Time{}
-	for _, backoffs := range []map[string]backoff{h.backoffs, h.failbacks} {
+	for _, backoffs := range []map[string]backoff{h.backoffs, h.failbackBackoffs} {
 		for id, delay := range backoffs {
 			if delay.until.After(now) && delay.until.After(delays[id]) {
 				delays[id] = delay.until
@@ -237,12 +260,13 @@ func (h *handoverRules) listDelays(now time.Time) map[string]time.Time {
 
 // hasFailedBefore reports whether the member id did not take over when it was last asked.
 func (h *handoverRules) hasFailedBefore(id string) bool {
-	return h.backoffs[id].failures > 0 || h.failbacks[id].failures > 0
+	return h.backoffs[id].failures > 0 || h.failbackBackoffs[id].failures > 0
 }
 
 // hasFailedToTakeOver reports whether the member id is delayed because it has not taken over, and not because of a dispute.
 func (h *handoverRules) hasFailedToTakeOver(id string, now time.Time) bool {
-	return h.isDelayed(id, now) && h.hasFailedBefore(id)
+	hasFailed := h.backoffs[id].until.After(now) && h.backoffs[id].failures > 0
+	return hasFailed || h.failbackBackoffs[id].until.After(now)
 }
 
 // noteSearch notes the end of a search. found is the ID of a member that hears more balancers, or "".
@@ -270,11 +294,15 @@ func (h *handoverRules) noteDispute(id string, now time.Time) {
 func (h *handoverRules) noteLeader(id string) (passedOver string) {
 	passedOver = h.asked
 	h.asked = ""
+	if passedOver == "" {
+		return ""
+	}
 	if passedOver != id {
+		h.hasDeposed[passedOver] = true
 		return passedOver
 	}
 	h.backoffs[id] = backoff{until: h.backoffs[id].until} // This keeps a delay that noteDispute has set.
-	delete(h.failbacks, id)
+	delete(h.failbackBackoffs, id)
 	return ""
 }
 
@@ -282,7 +310,7 @@ func (h *handoverRules) noteLeader(id string) (passedOver string) {
 func (h *handoverRules) noteFailure(id string, now time.Time) time.Duration {
 	backoffs := h.backoffs
 	if h.wasFailback {
-		backoffs = h.failbacks
+		backoffs = h.failbackBackoffs
 	}
 	failures := backoffs[id].failures
 	delay := clock.Backoff(handoverRetryDelay, maxHandoverRetryDelay, failures)
@@ -293,12 +321,13 @@ func (h *handoverRules) noteFailure(id string, now time.Time) time.Duration {
 // clearBackoffs lets the member id be asked to take over at once.
 func (h *handoverRules) clearBackoffs(id string) {
 	delete(h.backoffs, id)
-	delete(h.failbacks, id)
+	delete(h.failbackBackoffs, id)
 }
 
 // forget deletes what is kept about the members for which hasLeft returns true.
 func (h *handoverRules) forget(hasLeft func(id string) bool) {
 	maps.DeleteFunc(h.backoffs, func(id string, _ backoff) bool { return hasLeft(id) })
-	maps.DeleteFunc(h.failbacks, func(id string, _ backoff) bool { return hasLeft(id) })
+	maps.DeleteFunc(h.failbackBackoffs, func(id string, _ backoff) bool { return hasLeft(id) })
+	maps.DeleteFunc(h.hasDeposed, func(id string, _ bool) bool { return hasLeft(id) })
 	maps.DeleteFunc(h.disputes, func(id string, _ disputeCount) bool { return hasLeft(id) })
 }

@@ -60,7 +60,11 @@ func TestChooseLeader(t *testing.T) {
 		failback    change = func(_ *handoverRules, f *leaderFacts) { f.Placements[0].Reason.Code = fsm.ReasonOutranked }
 		failover    change = func(_ *handoverRules, f *leaderFacts) { f.Placements[0].Reason.Code = fsm.ReasonIneligible }
 		lb1Elected  change = func(h *handoverRules, _ *leaderFacts) { h.noteLeader("lb1") }
-		localWait   change = func(_ *handoverRules, f *leaderFacts) {
+		lb3Elected  change = func(h *handoverRules, _ *leaderFacts) { h.noteLeader("lb3") }
+		drain       change = func(_ *handoverRules, f *leaderFacts) {
+			f.Placements[0].Reason = fsm.Reason{Code: fsm.ReasonIneligible, Cause: fsm.ReasonDrained}
+		}
+		localWait change = func(_ *handoverRules, f *leaderFacts) {
 			f.Local, f.Placements[0].Leave, f.Placements[0].Next = true, true, f.now.Add(time.Second)
 		}
 	)
@@ -87,18 +91,24 @@ func TestChooseLeader(t *testing.T) {
 		{"but no failover", []change{stuck, failback, choose, lb1Failed, failover}, "lb1 due"},
 		{"nor one to the owner of the address", []change{stuck, ownerBack, choose, lb1Failed, failover}, "lb1 due"},
 		{"nor a stop", []change{stuck, failback, choose, lb1Failed, stopping}, "lb1 due"},
+		{"nor a drain", []change{stuck, failback, choose, lb1Failed, drain}, "lb1 due"},
+		{"unless it has only deposed the leader", []change{stuck, failback, choose, lb3Elected, lb1Failed, drain}, "stays"},
+		{"which a failover risks", []change{stuck, failback, choose, lb3Elected, lb1Failed, failover}, "lb1 due"},
 		{"a failed failover delays the next one", []change{stuck, failback, choose, lb1Failed, failover, choose, lb1Failed}, "stays"},
 		{
 			"for a second, however many failbacks have failed",
-			[]change{stuck, failback, choose, lb1Failed, lb1Failed, failover, choose, lb1Failed, wait(time.Second)}, "lb1 due",
+			[]change{stuck, failback, choose, lb1Failed, lb1Failed, failover, choose, lb1Failed, wait(time.Second)},
+			"lb1 due",
 		},
 		{
 			"and it does not shorten the delay of the failbacks",
-			[]change{stuck, failback, choose, lb1Failed, lb1Failed, failover, choose, lb1Failed, wait(time.Second), failback}, "stays",
+			[]change{stuck, failback, choose, lb1Failed, lb1Failed, failover, choose, lb1Failed, wait(time.Second), failback},
+			"stays",
 		},
 		{
 			"the delay of a failback ends when the member takes over",
-			[]change{stuck, failback, choose, lb1Failed, failover, choose, lb1Elected, failback}, "lb1 due",
+			[]change{stuck, failback, choose, lb1Failed, failover, choose, lb1Elected, failback},
+			"lb1 due",
 		},
 
 		{"handing back at once is a dispute", []change{newTerm, wasAsked}, "lb1 disputed"},

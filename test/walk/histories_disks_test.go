@@ -20,6 +20,9 @@ var manyLayouts = onShapes(threeRanked, threeEqual, twoAndWitness, fiveEqual, ra
 // twoOnLayer2 has two addresses, so that an order for the second one is written while the first one is handed over.
 var twoOnLayer2 = shape{priorities: threeRanked.priorities, addresses: 2, provider: layer2}
 
+// threeWitnessesOnLayer2 keeps its majority without lb1's link to the witnesses.
+var threeWitnessesOnLayer2 = shape{priorities: []int{110, 105, 0, 0, 0}, provider: layer2}
+
 // slowDisks are the histories in which writes to the disks take long.
 var slowDisks = []history{
 	{"a power cut on slow disks", manyLayouts, func(s *site) {
@@ -118,14 +121,29 @@ var slowDisks = []history{
 		s.lb(2).setFaults(haproxyDies)
 		s.wantHolder(s.lb(1), 15*time.Second) // The address first stays for 5 s, because lb1 has failed recently too.
 	}},
-	{"a short fault does not restart the failbacks to a member that cannot be elected", onShapes(shape{priorities: []int{110, 105, 0, 0, 0}, provider: layer2}), func(s *site) {
-		s.lb(1).powerOff()
-		s.advance(20 * time.Second)
-		for _, witness := range s.machines[2:5] {
-			s.lb(1).cutFrom(witness)
-		}
-		s.lb(1).startDaemon()
-		s.advance(backgroundTime) // Each failback deposes the leader, so they become rare.
+	{"the wait for a slow member ends when the holder recovers", onShapes(rankedAndWitness.withProvider(layer2)), func(s *site) {
+		s.lb(1).returnWithDisk(600 * time.Millisecond)
+		s.lb(2).setFaults(haproxyDies)
+		s.advance(time.Second)
+		s.lb(2).setFaults(func(f *faults) { f.haproxyDead = false })
+		s.wantMoves(0, 20*time.Second)
+	}},
+	{"the wait for a slow member ends when a fast one recovers", onShapes(threeRanked.withProvider(layer2)), func(s *site) {
+		s.lb(1).returnWithDisk(600 * time.Millisecond)
+		s.lb(3).setFaults(haproxyDies)
+		s.lb(2).setFaults(haproxyDies)
+		s.advance(time.Second)
+		s.lb(3).setFaults(func(f *faults) { f.haproxyDead = false })
+		s.wantHolder(s.lb(3), 2*time.Second)
+	}},
+	{"a drain does not ask a member whose failbacks only depose the leader", onShapes(threeWitnessesOnLayer2), func(s *site) {
+		s.lb(1).returnWithoutWitnesses()
+		s.lb(2).tryToDrain()
+		s.advance(5 * time.Second)
+		s.wantServed(0)
+	}},
+	{"a short fault does not restart the failbacks that only depose the leader", onShapes(threeWitnessesOnLayer2), func(s *site) {
+		s.lb(1).returnWithoutWitnesses()
 		term := s.status().Raft.Term
 		s.lb(2).setFaults(haproxyDies)
 		s.advance(time.Second)
@@ -279,4 +297,18 @@ func outwaitLongTicket(s *site) {
 	s.loseLeaderWithItsTicket()
 	s.wantMoves(0, 2*time.Second)
 	s.wantServed(15 * time.Second)
+}
+
+// returnWithoutWitnesses switches the machine off for 20 s. It returns cut off from all witnesses, so it hears the leader but cannot
+// be elected. Its failbacks then fail for backgroundTime.
+func (m *machine) returnWithoutWitnesses() {
+	m.powerOff()
+	m.advance(20 * time.Second)
+	for _, other := range m.machines[:len(m.priorities)] {
+		if !other.isBalancer() {
+			m.cutFrom(other)
+		}
+	}
+	m.startDaemon()
+	m.advance(backgroundTime)
 }
