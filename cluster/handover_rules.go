@@ -39,19 +39,19 @@ type handoverRules struct {
 	// failbackBackoffs is the same for handovers that only served a failback. It is kept apart because it must not delay a
 	// failover: see mayAsk.
 	failbackBackoffs map[string]backoff
-	// hasDeposed has the IDs of the members whose last attempt ended this node's term, although they were not elected.
-	hasDeposed  map[string]bool
-	disputes    map[string]disputeCount // by member ID
-	asked       string                  // the member that was last asked to take over, until another term begins
-	wasFailback bool                    // the last handover only served a failback
-	search      leaderSearch            // of the present term
-	stranded    backoff                 // limits the handovers to a better informed leader
+	// wasPassedOver has the IDs of the members that were asked to take over, after which another member was elected.
+	wasPassedOver map[string]bool
+	disputes      map[string]disputeCount // by member ID
+	asked         string                  // the member that was last asked to take over, until another term begins
+	wasFailback   bool                    // the last handover only served a failback
+	search        leaderSearch            // of the present term
+	stranded      backoff                 // limits the handovers to a better informed leader
 }
 
 func newHandoverRules() handoverRules {
 	return handoverRules{
 		backoffs: map[string]backoff{}, failbackBackoffs: map[string]backoff{},
-		hasDeposed: map[string]bool{}, disputes: map[string]disputeCount{},
+		wasPassedOver: map[string]bool{}, disputes: map[string]disputeCount{},
 	}
 }
 
@@ -137,7 +137,7 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 		return choice
 	}
 	h.asked = best.Member.ID
-	delete(h.hasDeposed, h.asked)
+	delete(h.wasPassedOver, h.asked)
 	h.wasFailback = facts.isFailback()
 	choice.next = &best
 	choice.isDue = isDue
@@ -146,17 +146,22 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 }
 
 // mayAsk reports whether the member id may be asked to take over now. A member that is too slow for a failback may still be the
-// best one, or the only one, when a handover is needed.
+// best one, or the only one, in a failover or a stop.
 func (h *handoverRules) mayAsk(id string, facts leaderFacts) bool {
+	move := facts.First().Reason.MoveCode()
 	switch {
 	case h.backoffs[id].until.After(facts.now):
 		return false
 	case !h.failbackBackoffs[id].until.After(facts.now):
 		return true
-	case h.hasDeposed[id] && facts.mayHolderServe():
-		return false // With layer2, another election in vain would take the address from clients that are still served.
+	case facts.isStopping:
+		return true
+	case move == fsm.ReasonDrained:
+		return false // The holder serves meanwhile, and with layer2 a failed election would take its address.
+	case move == fsm.ReasonDegraded && h.wasPassedOver[id]:
+		return false // The holder may lack only one backend, and this member would probably not be elected again.
 	}
-	return facts.needsMoreThanFailback()
+	return facts.needsOtherLeader && !facts.isFailback()
 }
 
 // findBetterInformed returns a member that should lead because an address is stranded, and the member hears a balancer that this
@@ -190,17 +195,6 @@ func (h *handoverRules) findBetterInformed(facts leaderFacts) (informed *placeme
 func (f leaderFacts) isFailback() bool {
 	preemptions := []fsm.Code{fsm.ReasonOutranked, fsm.ReasonOwner, fsm.ReasonFewer}
 	return !f.isStopping && slices.Contains(preemptions, f.First().Reason.Code)
-}
-
-// needsMoreThanFailback reports whether another member must take over for more than a failback.
-func (f leaderFacts) needsMoreThanFailback() bool {
-	return (f.isStopping || f.needsOtherLeader) && !f.isFailback()
-}
-
-// mayHolderServe reports whether the address is to leave a holder that probably still serves clients.
-func (f leaderFacts) mayHolderServe() bool {
-	code := f.First().Reason.MoveCode()
-	return !f.isStopping && (code == fsm.ReasonDrained || code == fsm.ReasonDegraded)
 }
 
 func (f leaderFacts) hasStrandedAddress() bool {
@@ -298,7 +292,7 @@ func (h *handoverRules) noteLeader(id string) (passedOver string) {
 		return ""
 	}
 	if passedOver != id {
-		h.hasDeposed[passedOver] = true
+		h.wasPassedOver[passedOver] = true
 		return passedOver
 	}
 	h.backoffs[id] = backoff{until: h.backoffs[id].until} // This keeps a delay that noteDispute has set.
@@ -328,6 +322,6 @@ func (h *handoverRules) clearBackoffs(id string) {
 func (h *handoverRules) forget(hasLeft func(id string) bool) {
 	maps.DeleteFunc(h.backoffs, func(id string, _ backoff) bool { return hasLeft(id) })
 	maps.DeleteFunc(h.failbackBackoffs, func(id string, _ backoff) bool { return hasLeft(id) })
-	maps.DeleteFunc(h.hasDeposed, func(id string, _ bool) bool { return hasLeft(id) })
+	maps.DeleteFunc(h.wasPassedOver, func(id string, _ bool) bool { return hasLeft(id) })
 	maps.DeleteFunc(h.disputes, func(id string, _ disputeCount) bool { return hasLeft(id) })
 }

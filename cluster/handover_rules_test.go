@@ -61,6 +61,7 @@ func TestChooseLeader(t *testing.T) {
 		failover    change = func(_ *handoverRules, f *leaderFacts) { f.Placements[0].Reason.Code = fsm.ReasonIneligible }
 		lb1Elected  change = func(h *handoverRules, _ *leaderFacts) { h.noteLeader("lb1") }
 		lb3Elected  change = func(h *handoverRules, _ *leaderFacts) { h.noteLeader("lb3") }
+		backends    change = func(_ *handoverRules, f *leaderFacts) { f.Placements[0].Reason.Code = fsm.ReasonServesBetter }
 		drain       change = func(_ *handoverRules, f *leaderFacts) {
 			f.Placements[0].Reason = fsm.Reason{Code: fsm.ReasonIneligible, Cause: fsm.ReasonDrained}
 		}
@@ -91,8 +92,9 @@ func TestChooseLeader(t *testing.T) {
 		{"but no failover", []change{stuck, failback, choose, lb1Failed, failover}, "lb1 due"},
 		{"nor one to the owner of the address", []change{stuck, ownerBack, choose, lb1Failed, failover}, "lb1 due"},
 		{"nor a stop", []change{stuck, failback, choose, lb1Failed, stopping}, "lb1 due"},
-		{"nor a drain", []change{stuck, failback, choose, lb1Failed, drain}, "lb1 due"},
-		{"unless it has only deposed the leader", []change{stuck, failback, choose, lb3Elected, lb1Failed, drain}, "stays"},
+		{"a drain can wait", []change{stuck, failback, choose, lb1Failed, drain}, "stays"},
+		{"a move for backends cannot", []change{stuck, failback, choose, lb1Failed, backends}, "lb1 due"},
+		{"unless the member has only deposed the leader", []change{stuck, failback, choose, lb3Elected, lb1Failed, backends}, "stays"},
 		{"which a failover risks", []change{stuck, failback, choose, lb3Elected, lb1Failed, failover}, "lb1 due"},
 		{"a failed failover delays the next one", []change{stuck, failback, choose, lb1Failed, failover, choose, lb1Failed}, "stays"},
 		{

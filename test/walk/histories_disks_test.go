@@ -136,10 +136,22 @@ var slowDisks = []history{
 		s.lb(3).setFaults(func(f *faults) { f.haproxyDead = false })
 		s.wantHolder(s.lb(3), 2*time.Second)
 	}},
-	{"a drain does not ask a member whose failbacks only depose the leader", onShapes(threeWitnessesOnLayer2), func(s *site) {
+	{"short faults of the holder delay no later failover to a slow standby", onShapes(rankedAndWitness.withProvider(layer2)), func(s *site) {
+		s.slowDownAndWait(600*time.Millisecond, s.lb(2))
+		s.lb(1).setFaults(haproxyDies)
+		for range 6 {
+			s.advance(2 * time.Second)
+			s.lb(1).setFaults(func(f *faults) { f.haproxyDead = false })
+			s.wantMoves(0, 10*time.Second)
+			s.lb(1).setFaults(haproxyDies)
+		}
+		s.wantHolder(s.lb(2), 20*time.Second)
+	}},
+	{"a drain does not ask a member whose failbacks have failed", onShapes(threeWitnessesOnLayer2), func(s *site) {
+		setFsyncTime(400*time.Millisecond, s.lb(1))
 		s.lb(1).returnWithoutWitnesses()
 		s.lb(2).tryToDrain()
-		s.advance(5 * time.Second)
+		s.advance(10 * time.Second)
 		s.wantServed(0)
 	}},
 	{"a short fault does not restart the failbacks that only depose the leader", onShapes(threeWitnessesOnLayer2), func(s *site) {
