@@ -130,6 +130,27 @@ func (w *World) awaitFit(ctx context.Context) error {
 	})
 }
 
+// awaitSelfTests waits until no member counts as unable to write to the cloud. A member repeats a failed self-test only after a
+// while. Without this wait, the repetition could meet the next fault, and that fault would begin with the remains of this one.
+func (w *World) awaitSelfTests(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	return sandbox.Poll(ctx, "the self-tests to pass", func(ctx context.Context) error {
+		for _, b := range w.Balancers {
+			status, err := b.Status(ctx)
+			if err != nil {
+				return fmt.Errorf("%s: %w", b.Name, err)
+			}
+			for _, problem := range status.Problems {
+				if problem.Code == view.CannotWrite {
+					return errors.New(problem.Text)
+				}
+			}
+		}
+		return nil
+	})
+}
+
 // awaitRescue waits until the address is not on the blocked balancer, and the client is served.
 func (w *World) awaitRescue(ctx context.Context, blocked *Balancer) error {
 	err := sandbox.Poll(ctx, "the address to move", func(context.Context) error {

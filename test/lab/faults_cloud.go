@@ -30,7 +30,7 @@ func failoverWithBrokenCloud(key, title string, faults ...dotest.Fault) Fault {
 		},
 		End: func(ctx context.Context, s *Scene) error {
 			s.undoAll()
-			return errors.Join(s.awaitFit(ctx), s.Victim.StartHAProxy(ctx))
+			return errors.Join(s.awaitFit(ctx), s.Victim.StartHAProxy(ctx), s.awaitSelfTests(ctx))
 		},
 	}
 }
