@@ -13,6 +13,9 @@ import (
 const (
 	slowFsync     = 100 * time.Millisecond
 	verySlowFsync = 250 * time.Millisecond
+	// tooSlowForFailback makes each failback fail with layer2. The leader waits 500 ms for the two fsyncs of an entry. With
+	// verySlowFsync that is a tie, and a failback succeeds now and then.
+	tooSlowForFailback = 260 * time.Millisecond
 )
 
 var manyLayouts = onShapes(threeRanked, threeEqual, twoAndWitness, fiveEqual, rankedPair, threeRanked.withProvider(layer2))
@@ -103,13 +106,13 @@ var slowDisks = []history{
 		s.wantMoves(0, time.Minute)
 	}},
 	{"failed failbacks delay no failover", onShapes(rankedAndWitness.withProvider(layer2), rankedAndWitness.withProvider(layer2).withSetupTiming()), func(s *site) {
-		s.lb(1).returnWithDisk(verySlowFsync)
+		s.lb(1).returnWithDisk(tooSlowForFailback)
 		s.wantHolder(s.lb(2), 0)
 		s.lb(2).setFaults(haproxyDies)
 		s.wantHolder(s.lb(1), 10*time.Second)
 	}},
 	{"failed failbacks delay no second failover", onShapes(rankedAndWitness.withProvider(layer2)), func(s *site) {
-		s.lb(1).returnWithDisk(verySlowFsync)
+		s.lb(1).returnWithDisk(tooSlowForFailback)
 		s.lb(2).setFaults(haproxyDies)
 		s.wantHolder(s.lb(1), 10*time.Second)
 		s.lb(2).setFaults(func(f *faults) { f.haproxyDead = false })
@@ -166,7 +169,7 @@ var slowDisks = []history{
 		}
 	}},
 	{"the target of a drain does not wait for a member whose failbacks have failed", onShapes(threeRanked.withProvider(layer2)), func(s *site) {
-		s.lb(1).returnWithDisk(verySlowFsync)
+		s.lb(1).returnWithDisk(tooSlowForFailback)
 		s.lb(2).tryToDrain()
 		s.wantHolder(s.lb(3), 2*time.Second)
 	}},
