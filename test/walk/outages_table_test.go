@@ -15,7 +15,7 @@ const outageFile = "testdata/outages.txt"
 
 const outageFileHead = `# What clients get within %.0f s of an event at the holder. TestSimOutages checks this table, and rewrites it with -update.
 #
-# "3.2/2" means 3.2 s without service, and two moves, in the worst of %d tries. The cloud takes 1 s for a move. "!" means that no
+# "3.2/2" means 3.2 s without service, and two moves, at worst in %d or more tries. The cloud takes 1 s for a move. "!" means that no
 # further failover is possible afterwards, for lack of a majority or of a healthy balancer.
 #
 # A row names the site, and what has happened there before the event. lb1 holds the address at first. lb2 is next, except among
@@ -54,6 +54,11 @@ func parseOutage(text string) (o outage, err error) {
 // isWorseThan reports whether o has more moves than other, or an outage that is longer by more than a quarter plus a second.
 func (o outage) isWorseThan(other outage) bool {
 	return o.moves > other.moves || o.unserved > other.unserved+other.unserved/4+time.Second
+}
+
+// worstOf returns the longer outage and the higher number of moves, even if they come from different tries.
+func worstOf(a, b outage) outage {
+	return outage{max(a.unserved, b.unserved), max(a.moves, b.moves), a.hasNoFailover || b.hasNoFailover}
 }
 
 // cell is a place in the table.

@@ -17,6 +17,9 @@ const (
 	// outageTries is how often a cell must disagree with the table before that counts. Raft's timers are not seeded, so a few cells
 	// have two distinct outcomes, such as 7 or 35 s.
 	outageTries = 4
+	// furtherTries is how often -update then plays such a cell again. If the table lacked an outcome that comes every third time, one
+	// run in a hundred would raise a false alarm.
+	furtherTries = 12
 )
 
 // TestSimOutages plays the table of outages. A row is a site with a background, such as a slow disk, and a column is an event at
@@ -69,6 +72,9 @@ func checkCell(t *testing.T, table *outageTable, row outageRow, event holderEven
 	case row.exceedsLimit(worst):
 		t.Errorf("seconds without service/moves: up to %v, but this row must stay below %v", worst, row.background.layer2Limit)
 	case *update:
+		for range furtherTries {
+			worst = worstOf(worst, play())
+		}
 		table.set(at, worst)
 	default:
 		t.Errorf("seconds without service/moves: up to %v, and worse than the table's %v in each of %d tries. "+
@@ -83,9 +89,7 @@ func tryCell(play func() outage, differs func(outage) bool) (worst outage, allDi
 		if !differs(got) {
 			return outage{}, false
 		}
-		worst.unserved = max(worst.unserved, got.unserved)
-		worst.moves = max(worst.moves, got.moves)
-		worst.hasNoFailover = worst.hasNoFailover || got.hasNoFailover
+		worst = worstOf(worst, got)
 	}
 	return worst, true
 }
