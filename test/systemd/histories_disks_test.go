@@ -107,7 +107,7 @@ func TestHistoryFailoverAfterFailedFailbacks(t *testing.T) {
 	s.setUp()
 	lb1.run("sed -i '/^priority:/d' /etc/buoy/buoy.yaml; echo 'priority: 110' >>/etc/buoy/buoy.yaml; systemctl stop buoy")
 	s.awaitServedBy("lb2")
-	lb1.setFsyncDelay(250 * time.Millisecond)
+	lb1.setFsyncDelay(260 * time.Millisecond) // Two fsyncs must outlast the 500 ms for which a failback waits.
 	lb1.run("systemctl start buoy")
 	for _, delay := range []string{"4s", "16s", "32s"} { // Each step is within the limit of one wait.
 		lb2.awaitOutput("a failback fails, and the next waits "+delay, "journalctl --unit buoy", "again_in="+delay)
