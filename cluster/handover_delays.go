@@ -48,6 +48,14 @@ func (h *handoverRules) mayAsk(id string, facts leaderFacts) bool {
 	return facts.needsOtherLeader && !facts.isFailback()
 }
 
+// repeatsFailback reports whether a handover to the member id counts as one more of its failed failbacks. Those have only deposed
+// the leader, and the holder may be serving. A backoff that began anew at a second would depose the holder again and again.
+func (h *handoverRules) repeatsFailback(id string, facts leaderFacts) bool {
+	move := facts.First().Reason.MoveCode()
+	mayHolderServe := !facts.isStopping && (move == fsm.ReasonDrained || move == fsm.ReasonDegraded)
+	return mayHolderServe && h.wasPassedOver[id] && h.failbackBackoffs[id].failures > 0
+}
+
 // isDelayed reports whether one of the two backoffs of the member id is still running.
 func (h *handoverRules) isDelayed(id string, now time.Time) bool {
 	return h.backoffs[id].until.After(now) || h.failbackBackoffs[id].until.After(now)

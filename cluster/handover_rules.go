@@ -38,7 +38,7 @@ type handoverRules struct {
 	wasPassedOver map[string]bool
 	disputes      map[string]disputeCount // by member ID
 	asked         string                  // the member that was last asked to take over, until another term begins
-	wasFailback   bool                    // the last handover only served a failback
+	wasFailback   bool                    // the last handover only served a failback, or counts as one: see repeatsFailback
 	search        leaderSearch            // of the present term
 	stranded      backoff                 // limits the handovers to a better informed leader
 }
@@ -120,8 +120,8 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 		return choice
 	}
 	h.asked = best.Member.ID
+	h.wasFailback = facts.isFailback() || h.repeatsFailback(h.asked, facts)
 	delete(h.wasPassedOver, h.asked)
-	h.wasFailback = facts.isFailback()
 	choice.next = &best
 	choice.isDue = isDue
 	choice.isDisputed = facts.isDisputed(best.Member.ID, isDue)

@@ -168,6 +168,15 @@ var slowDisks = []history{
 			s.failf("%d elections; %s", elections, s.describe())
 		}
 	}},
+	{"a weighted check does not restart the failbacks that only depose the leader", onShapes(threeWitnessesOnLayer2), func(s *site) {
+		s.lb(1).returnWithoutWitnesses()
+		term := s.status().Raft.Term
+		s.lb(2).setFaults(func(f *faults) { f.sideCheck = true })
+		s.advance(3 * time.Minute)
+		if elections := s.status().Raft.Term - term; elections > 10 { // One attempt a minute costs two or three elections.
+			s.failf("%d elections; %s", elections, s.describe())
+		}
+	}},
 	{"the target of a drain does not wait for a member whose failbacks have failed", onShapes(threeRanked.withProvider(layer2)), func(s *site) {
 		s.lb(1).returnWithDisk(tooSlowForFailback)
 		s.lb(2).tryToDrain()
