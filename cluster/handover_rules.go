@@ -82,6 +82,7 @@ type leaderChoice struct {
 	// about who should lead.
 	isDue, isDisputed bool
 	isAlone           bool // no other member can lead
+	hasFallback       bool // if next does not take over, a standby that is yet to be tried can get the first address
 	// If unheard is not empty, the leader should ask the members in toAsk whether they hear one of those balancers, and pass the
 	// result to noteSearch.
 	toAsk, unheard []placement.Candidate
@@ -123,6 +124,9 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 	h.wasFailback = facts.isFailback() || h.repeatsFailback(h.asked, facts)
 	delete(h.wasPassedOver, h.asked)
 	choice.next = &best
+	choice.hasFallback = slices.ContainsFunc(facts.leaders, func(other placement.Candidate) bool {
+		return other.Member.ID != h.asked && facts.isGoodStandby(other) && !h.hasFailedBefore(other.Member.ID)
+	})
 	choice.isDue = isDue
 	choice.isDisputed = facts.isDisputed(best.Member.ID, isDue)
 	return choice
@@ -159,6 +163,15 @@ func (h *handoverRules) findBetterInformed(facts leaderFacts) (informed *placeme
 func (f leaderFacts) isFailback() bool {
 	preemptions := []fsm.Code{fsm.ReasonOutranked, fsm.ReasonOwner, fsm.ReasonFewer}
 	return !f.isStopping && slices.Contains(preemptions, f.First().Reason.Code)
+}
+
+// isGoodStandby reports whether the first address could move to the member, and would be served there as well as on any standby.
+func (f leaderFacts) isGoodStandby(member placement.Candidate) bool {
+	if len(f.Successions) == 0 {
+		return false
+	}
+	succession := f.Successions[0]
+	return slices.Contains(succession.Targets, member.Member.Name) && !slices.Contains(succession.Avoided, member.Member.Name)
 }
 
 func (f leaderFacts) hasStrandedAddress() bool {

@@ -150,6 +150,24 @@ var slowDisks = []history{
 		}
 		s.wantHolder(s.lb(2), 20*time.Second)
 	}},
+	{"after short faults of the holder, a slow standby does not hide a fast one", onShapes(threeRanked.withProvider(layer2)), func(s *site) {
+		s.slowDownAndWait(1500*time.Millisecond, s.lb(2))
+		for range 4 {
+			s.lb(1).setFaults(haproxyDies)
+			s.advance(2 * time.Second)
+			s.lb(1).setFaults(func(f *faults) { f.haproxyDead = false })
+			s.advance(8 * time.Second)
+		}
+		s.lb(1).setFaults(haproxyDies)
+		s.wantHolder(s.lb(3), 5*time.Second)
+	}},
+	{"a slow standby gets its time if clients cannot reach the fast one", onShapes(threeRanked.withProvider(layer2)), func(s *site) {
+		s.lb(1).returnWithDisk(600 * time.Millisecond)
+		s.lb(3).setPublic(cablePulled)
+		s.advance(time.Minute)
+		s.lb(2).setFaults(haproxyDies)
+		s.wantHolder(s.lb(1), 15*time.Second)
+	}},
 	{"a drain does not ask a member whose failbacks have failed", onShapes(threeWitnessesOnLayer2), func(s *site) {
 		setFsyncTime(400*time.Millisecond, s.lb(1))
 		s.lb(1).returnWithoutWitnesses()
