@@ -32,7 +32,7 @@ type disputeCount struct {
 // mayAsk reports whether the member id may be asked to take over now. A member that is too slow for a failback may still be the
 // best one, or the only one, in a failover or a stop.
 func (h *handoverRules) mayAsk(id string, facts leaderFacts) bool {
-	move := facts.First().Reason.MoveCode()
+	move := facts.explainMove()
 	switch {
 	case h.backoffs[id].until.After(facts.now):
 		return false
@@ -51,7 +51,7 @@ func (h *handoverRules) mayAsk(id string, facts leaderFacts) bool {
 // repeatsFailback reports whether a handover to the member id counts as one more of its failed failbacks. Those have only deposed
 // the leader, and the holder may be serving. A backoff that began anew at a second would depose the holder again and again.
 func (h *handoverRules) repeatsFailback(id string, facts leaderFacts) bool {
-	move := facts.First().Reason.MoveCode()
+	move := facts.explainMove()
 	mayHolderServe := !facts.isStopping && (move == fsm.ReasonDrained || move == fsm.ReasonDegraded)
 	return mayHolderServe && h.wasPassedOver[id] && h.failbackBackoffs[id].failures > 0
 }

@@ -165,6 +165,20 @@ func (f leaderFacts) isFailback() bool {
 	return !f.isStopping && slices.Contains(preemptions, f.First().Reason.Code)
 }
 
+// explainMove returns the code for the move of the first address. If a drained holder is in FAULT too, it returns the code for that
+// fault, because such a move cannot wait.
+func (f leaderFacts) explainMove() fsm.Code {
+	isFaultyHolder := func(member placement.Candidate) bool {
+		isHolder := slices.ContainsFunc(f.Addresses, func(addr placement.Address) bool { return addr.Holder == member.Member.ID })
+		return isHolder && member.Report != nil && member.Report.Health == fsm.HealthFault
+	}
+	code := f.First().Reason.MoveCode()
+	if code == fsm.ReasonDrained && slices.ContainsFunc(f.Members, isFaultyHolder) {
+		return fsm.ReasonFault
+	}
+	return code
+}
+
 // isGoodStandby reports whether the first address could move to the member, and would be served there as well as on any standby.
 func (f leaderFacts) isGoodStandby(member placement.Candidate) bool {
 	if len(f.Successions) == 0 {

@@ -175,6 +175,13 @@ var slowDisks = []history{
 		s.advance(10 * time.Second)
 		s.wantServed(0)
 	}},
+	{"failed failbacks delay no failover from a drained holder", onShapes(rankedAndWitness.withProvider(layer2)), func(s *site) {
+		s.lb(1).returnWithDisk(tooSlowForFailback)
+		s.lb(2).tryToDrain()
+		s.advance(2 * time.Second)
+		s.lb(2).setFaults(haproxyDies)
+		s.wantHolder(s.lb(1), 10*time.Second)
+	}},
 	{"a short fault does not restart the failbacks that only depose the leader", onShapes(threeWitnessesOnLayer2), func(s *site) {
 		s.lb(1).returnWithoutWitnesses()
 		term := s.status().Raft.Term
