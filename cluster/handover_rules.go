@@ -124,7 +124,7 @@ func (h *handoverRules) chooseLeader(facts leaderFacts) (choice leaderChoice) {
 	h.wasFailback = facts.isFailback() || h.repeatsFailback(h.asked, facts)
 	delete(h.wasPassedOver, h.asked)
 	choice.next = &best
-	choice.hasFallback = slices.ContainsFunc(facts.leaders, func(other placement.Candidate) bool {
+	choice.hasFallback = !facts.isPreemptionByWeight() && slices.ContainsFunc(facts.leaders, func(other placement.Candidate) bool {
 		return other.Member.ID != h.asked && facts.isGoodStandby(other) && !h.hasFailedBefore(other.Member.ID)
 	})
 	choice.isDue = isDue
@@ -168,15 +168,28 @@ func (f leaderFacts) isFailback() bool {
 // explainMove returns the code for the move of the first address. If a drained holder is in FAULT too, it returns the code for that
 // fault, because such a move cannot wait.
 func (f leaderFacts) explainMove() fsm.Code {
-	isFaultyHolder := func(member placement.Candidate) bool {
-		isHolder := slices.ContainsFunc(f.Addresses, func(addr placement.Address) bool { return addr.Holder == member.Member.ID })
-		return isHolder && member.Report != nil && member.Report.Health == fsm.HealthFault
-	}
 	code := f.First().Reason.MoveCode()
-	if code == fsm.ReasonDrained && slices.ContainsFunc(f.Members, isFaultyHolder) {
+	if code == fsm.ReasonDrained && f.findHolderReport().Health == fsm.HealthFault {
 		return fsm.ReasonFault
 	}
 	return code
+}
+
+// isPreemptionByWeight reports whether the first address moves only because a weighted check fails, while its holder's HAProxy
+// runs. Only a standby that outranks the holder can get the address then, so the other standbys may never be tried.
+func (f leaderFacts) isPreemptionByWeight() bool {
+	isDead := func(check fsm.Check) bool { return check.Service != nil && check.Service.Dead }
+	return f.First().Reason.Code == fsm.ReasonDegraded && !slices.ContainsFunc(f.findHolderReport().Checks, isDead)
+}
+
+// findHolderReport returns the health report of the first address's holder, or an empty report if there is none.
+func (f leaderFacts) findHolderReport() fsm.Report {
+	for _, member := range f.Members {
+		if len(f.Addresses) > 0 && member.Member.ID == f.Addresses[0].Holder && member.Report != nil {
+			return *member.Report
+		}
+	}
+	return fsm.Report{}
 }
 
 // isGoodStandby reports whether the first address could move to the member, and would be served there as well as on any standby.

@@ -168,6 +168,11 @@ var slowDisks = []history{
 		s.lb(2).setFaults(haproxyDies)
 		s.wantHolder(s.lb(1), 15*time.Second)
 	}},
+	{"a slow standby gets its time if only it outranks a degraded holder", onShapes(shape{priorities: []int{110, 108, 100}, provider: layer2}), func(s *site) {
+		s.slowDownAndWait(300*time.Millisecond, s.lb(2))
+		s.lb(1).setFaults(func(f *faults) { f.sideCheck = true })
+		s.wantHolder(s.lb(2), time.Minute)
+	}},
 	{"a drain does not ask a member whose failbacks have failed", onShapes(threeWitnessesOnLayer2), func(s *site) {
 		setFsyncTime(400*time.Millisecond, s.lb(1))
 		s.lb(1).returnWithoutWitnesses()
