@@ -30,6 +30,7 @@ type address struct {
 	probesLost   bool // placement.Reach.Unanswered at the last step: probes of the client path got no answer
 	mustVerify   bool // such probes were lost, and the cloud has not been asked since
 	hintsAgreed  bool // the hints have shown the address where the last move has brought it
+	wasVacant    bool // the last verification has found assigner.Holding.Vacant, and nothing has contradicted that since
 	// reclaimCause is why the provider needs a new claim, although nothing has moved the address away; otherwise it is "".
 	reclaimCause reclaim.Cause
 

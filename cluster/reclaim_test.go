@@ -45,19 +45,6 @@ func TestLapsedAddressIsClaimedAtOnce(t *testing.T) {
 	})
 }
 
-func TestLapseDuringAPauseIsReportedAndNotClaimed(t *testing.T) {
-	threeOnASegment(t, func(t *testing.T, w *world) {
-		w.pauseMoves()
-		w.segment.lapse("lb1")
-		time.Sleep(time.Second)
-		if a := w.leader().Status().Addresses[0]; a.Holder != "" || w.segment.server(testIP) != "" {
-			t.Errorf("the status says %+v, and %q has the address", a, w.segment.server(testIP))
-		}
-		w.resumeMoves()
-		w.servedBy("lb1", time.Second)
-	})
-}
-
 // TestRepeatedUnassigningIsReported has a provider that is local too, as command is, and reports no lapses.
 func TestRepeatedUnassigningIsReported(t *testing.T) {
 	testutil.SlowWithRace(t)
@@ -113,6 +100,9 @@ func TestPausedClusterFollowsKeepalived(t *testing.T) {
 			time.Sleep(hintGracePeriod + 3*tickInterval)
 			if a := w.leader().Status().Addresses[0]; a.Holder != master || a.HeldByKeepalived != (master != "") {
 				t.Fatalf("the status says %+v; want keepalived's address on %q", a, master)
+			}
+			if server := w.segment.server(testIP); server != "" {
+				t.Fatalf("buoy has claimed the address on %s", server)
 			}
 		}
 	})

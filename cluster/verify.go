@@ -69,6 +69,7 @@ func (l *loop) handleVerification(a *address, o, open fsm.Order, h assigner.Hold
 	if outdated {
 		h.Instance = last.To
 	}
+	a.wasVacant = h.Vacant
 	at := l.replica.State().MemberWith(h.Instance).ID
 	step := placement.NextStep(o.To, open.To, true, at)
 	if step == placement.StepGiveUp {

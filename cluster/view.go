@@ -13,6 +13,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/election"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/reclaim"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -170,6 +171,7 @@ func (l *loop) addCloudAnswers(viewAddr *placement.Address, current reading) {
 	if viewAddr.Away && order.To != viewAddr.Holder && wasMovedDespite(order, addr.instance, viewAddr.FoundAt) {
 		viewAddr.Ordered = "" // Otherwise the probes that get lost on the way to the holder would keep counting against it.
 	}
+	viewAddr.Vacant = l.isVacant(*viewAddr, current.state)
 	if !l.cfg.Local {
 		return
 	}
@@ -179,6 +181,23 @@ func (l *loop) addCloudAnswers(viewAddr *placement.Address, current reading) {
 		// would hand the leadership back at once.
 		viewAddr.Away = true
 	}
+}
+
+// isVacant returns the value for placement.Address.Vacant.
+func (l *loop) isVacant(viewAddr placement.Address, state fsm.State) bool {
+	addr := l.lead.addresses[viewAddr.IP]
+	holder := effectiveClaim(state, viewAddr.IP).Holder
+	switch {
+	case holder != viewAddr.Holder:
+		return false // That member is only the target of a move, and has never had the address.
+	case state.Paused != nil:
+		// Only the process that had the address claims it again. An operator may have restarted buoy to drop it, or may have left
+		// it to keepalived.
+		return addr.wasVacant && state.Ticket.Boot == l.boot && addr.reclaimCause != reclaim.Keepalived
+	case holder != l.cfg.Member.ID:
+		return state.Members[holder].Provider == "layer2" // The holder's claim has ended with its term. It must lead, and verify.
+	}
+	return addr.wasVacant
 }
 
 // wasMovedDespite reports whether the cloud has declined order, and something else has moved the address. instance is where

@@ -84,3 +84,23 @@ func TestEntryThatIsReplacedAfterTheClaimIsNotShared(t *testing.T) {
 		}
 	})
 }
+
+func TestVacantOnlyIfNobodyElseIsToAddIt(t *testing.T) {
+	testutil.Slow(t)
+	hosts := newSegment(t, "lb1", "lb2")
+	p := newProvider(t, Options{})
+	want := func(when string, isVacant bool) {
+		t.Helper()
+		if h, err := p.Holder(assigner.WithRoutine(t.Context()), ip4); err != nil || h.Vacant != isVacant {
+			t.Errorf("%s: Holder = %+v, %v", when, h, err)
+		}
+	}
+	want("on no machine", true)
+	for _, h := range hosts {
+		h.add(t, "192.0.2.10/24")
+		want("by hand on "+h.name, false)
+		h.del(t, ip4)
+	}
+	p.link.keepalivedMayAdd = func(netip.Addr) bool { return true }
+	want("keepalived is enabled", false)
+}

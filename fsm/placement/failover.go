@@ -57,11 +57,19 @@ func (p *placer) replaceHolder(addr Address, holder Candidate, why fsm.Reason) P
 	if candidate, ok := p.findStartingMember(holder, targets); ok {
 		stay.Reason = fsm.Reason{Code: fsm.ReasonSettling, Member: candidate.displayName()}
 		stay.Next = p.Since.Add(firstChecksTimeout)
+		isOtherStarting := slices.ContainsFunc(p.Members, func(other Candidate) bool {
+			_, isStarting := other.assumeHealthy()
+			return isStarting && other.Member.ID != holder.Member.ID
+		})
+		if len(targets) == 0 && !isOtherStarting { // The address stays, however the holder's first checks end.
+			stay.Leave = !addr.needsClaimToStay(holder)
+		}
 		return stay
 	}
 	if len(targets) == 0 {
 		stay.Reason = fsm.Reason{Code: fsm.ReasonNoneEligible, Cause: why.Code, Holder: why.Member}
 		stay.Stranded = true
+		stay.Leave = !addr.needsClaimToStay(holder)
 		return stay
 	}
 	best := p.chooseReplacement(holder, targets)
@@ -150,20 +158,27 @@ func (p *placer) findStartingMember(holder Candidate, targets []rankedTarget) (C
 	if !p.Since.Add(firstChecksTimeout).After(p.now) {
 		return Candidate{}, false
 	}
-	for _, candidate := range p.Members {
-		if candidate.Report != nil && candidate.Report.Health != fsm.HealthUnknown {
-			continue
-		}
-		healthy := *cmp.Or(candidate.Report, &fsm.Report{})
-		healthy.Health = fsm.HealthOK
-		healthy.Priority = candidate.Member.Priority
-		candidate.Report = &healthy
+	for _, member := range p.Members {
+		candidate, isStarting := member.assumeHealthy()
 		beatsTargets := len(targets) == 0 || candidate.effectivePriority() > targets[0].effectivePriority()
-		if isEligible(candidate) && (candidate.Member.ID == holder.Member.ID || beatsTargets) {
+		if isStarting && (candidate.Member.ID == holder.Member.ID || beatsTargets) {
 			return candidate, true
 		}
 	}
 	return Candidate{}, false
+}
+
+// assumeHealthy returns the member as it would be if its first health checks passed. isStarting says that they are still running,
+// and that the member would then be eligible.
+func (c Candidate) assumeHealthy() (_ Candidate, isStarting bool) {
+	if c.Report != nil && c.Report.Health != fsm.HealthUnknown {
+		return c, false
+	}
+	healthy := *cmp.Or(c.Report, &fsm.Report{})
+	healthy.Health = fsm.HealthOK
+	healthy.Priority = c.Member.Priority
+	c.Report = &healthy
+	return c, isEligible(c)
 }
 
 // recoveryDeadline returns the time until which a failover waits for the failed holder to recover. It waits if all targets, the

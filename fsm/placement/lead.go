@@ -11,9 +11,7 @@ import (
 // primary address. Balancers come before witnesses, and members that can write to the cloud before members that cannot. Remaining
 // ties are broken in favor of holder, then of eligible members, then of members that are not damped, and last by priority.
 func Leaders(members []Candidate, holder string) []Candidate {
-	canLead := slices.DeleteFunc(slices.Clone(members), func(candidate Candidate) bool {
-		return !candidate.Voter || !candidate.Reachable || !candidate.CaughtUp || candidate.Report.Stops()
-	})
+	canLead := slices.DeleteFunc(slices.Clone(members), func(candidate Candidate) bool { return !candidate.canLead() })
 	slices.SortFunc(canLead, func(a, b Candidate) int {
 		return cmp.Or(
 			boolToInt(a.Member.Role == fsm.RoleWitness)-boolToInt(b.Member.Role == fsm.RoleWitness),
@@ -26,3 +24,6 @@ func Leaders(members []Candidate, holder string) []Candidate {
 	})
 	return canLead
 }
+
+// canLead reports whether the member could be the Raft leader.
+func (c Candidate) canLead() bool { return c.Voter && c.Reachable && c.CaughtUp && !c.Report.Stops() }

@@ -146,7 +146,7 @@ func (p *placer) placeAddress(addr Address) Placement {
 	stay := Placement{IP: addr.IP, Member: addr.Holder, Reason: fsm.Reason{Code: fsm.ReasonHolding, Member: holder.displayName()}}
 	switch {
 	case p.Paused:
-		stay.Leave = true
+		stay.Leave = !addr.needsClaimToStay(holder)
 		stay.Reason = fsm.Reason{Code: fsm.ReasonPaused}
 		return stay
 	case !mayKeep:
@@ -204,6 +204,14 @@ func (p *placer) hasOtherEligible(holder Candidate) bool {
 	return slices.ContainsFunc(p.Members, func(candidate Candidate) bool {
 		return candidate.Member.ID != holder.Member.ID && isEligible(candidate)
 	})
+}
+
+// needsClaimToStay reports whether holder is to claim a vacant address again, during a pause or while no member is eligible. Its
+// health does not matter, because a cloud would keep the address there too. But it must be able to lead and to claim, and must not
+// be drained.
+func (a Address) needsClaimToStay(holder Candidate) bool {
+	_, isRefused := a.Refused[holder.Member.ID]
+	return a.Vacant && holder.canLead() && holder.canWrite() && !holder.Drained && !isRefused
 }
 
 // isRefusedForHolder reports whether the cloud no longer has the address assigned to its holder, and refuses to assign it back.

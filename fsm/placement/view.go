@@ -96,6 +96,9 @@ type Address struct {
 	Unverified bool
 	// Away is true if the address has drifted: the cloud reports that it is not assigned to Holder.
 	Away bool
+	// Vacant is true if the address is on an own network, and its holder has to claim it again to have it. There a claim ends with
+	// the holder's leadership. Vacant is never true in a cloud, or with the provider command.
+	Vacant bool
 	// FoundAt is the ID of the member to which the cloud has assigned the address, if that is not Holder. It is "" if the address
 	// is on Holder, unassigned, or on a machine outside the cluster.
 	FoundAt string

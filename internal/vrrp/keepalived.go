@@ -36,11 +36,27 @@ func KeepalivedRuns() bool {
 	return slices.ContainsFunc(proc.All(), func(p proc.Process) bool { return p.Runs("keepalived") && !p.IsInContainer() })
 }
 
-// KeepalivedManages reports whether keepalived runs, and may move ip. Setup's list counts in any case, because setup understands more
-// of keepalived's syntax, and the daemon must start wherever setup has accepted the configuration.
-func KeepalivedManages(ip netip.Addr) bool {
+// KeepalivedIsEnabled reports whether the next boot starts keepalived. A removed or masked unit keeps the link that enables it. root
+// is "" except in tests.
+func KeepalivedIsEnabled(root string) bool {
+	_, err := os.Stat(root + "/etc/systemd/system/multi-user.target.wants/keepalived.service")
+	mask, _ := os.Readlink(root + "/etc/systemd/system/keepalived.service")
+	return err == nil && mask != os.DevNull
+}
+
+// KeepalivedManages reports whether keepalived runs, and may move ip.
+func KeepalivedManages(ip netip.Addr) bool { return isListedOrConfigured(ip) && KeepalivedRuns() }
+
+// KeepalivedMayAdd reports whether keepalived may move ip, now or when it has been started again.
+func KeepalivedMayAdd(ip netip.Addr) bool {
+	return isListedOrConfigured(ip) && (KeepalivedIsEnabled("") || KeepalivedRuns())
+}
+
+// isListedOrConfigured reports whether keepalived would move ip if it ran. Setup's list counts in any case, because setup understands
+// more of keepalived's syntax, and the daemon must start wherever setup has accepted the configuration.
+func isListedOrConfigured(ip netip.Addr) bool {
 	list, _ := textfile.Read(ListPath, textfile.MaxKeepalived) // Without a list, only the configuration counts.
-	return (mentions(list, ip) || IsConfigured("", ip)) && KeepalivedRuns()
+	return mentions(list, ip) || IsConfigured("", ip)
 }
 
 // IsConfigured reports whether keepalived's configuration is known to move ip. If it is not readable, setup's list stands in for it

@@ -83,18 +83,11 @@ func StoppedBridge(member string) view.Finding {
 func FindForgottenKeepalived(root, member string, status view.Status) []view.Finding {
 	i := slices.IndexFunc(status.Addresses, func(a view.Address) bool { return vrrp.IsConfigured(root, a.IP) })
 	mayBePaused := status.Paused != nil || status.Raft.Leader == "" || status.ReplaysLog
-	if i < 0 || mayBePaused || (!isKeepalivedEnabled(root) && !vrrp.KeepalivedRuns()) {
+	if i < 0 || mayBePaused || (!vrrp.KeepalivedIsEnabled(root) && !vrrp.KeepalivedRuns()) {
 		return nil
 	}
 	f := view.NewSharedFinding(view.Keepalived, member, "keepalived is running or enabled on {subject}, and its configuration has %s too", status.Addresses[i].IP)
 	return []view.Finding{f.Advise("turn it off there: %s", remedy.Command("sudo systemctl disable --now keepalived"))}
-}
-
-// isKeepalivedEnabled reports whether the next boot starts keepalived. A removed or masked unit keeps the link that enables it.
-func isKeepalivedEnabled(root string) bool {
-	_, err := os.Stat(root + "/etc/systemd/system/multi-user.target.wants/keepalived.service")
-	mask, _ := os.Readlink(root + "/etc/systemd/system/keepalived.service")
-	return err == nil && mask != os.DevNull
 }
 
 // HAProxyHost returns this machine's addresses in the form that package haproxycfg takes.

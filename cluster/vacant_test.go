@@ -1,0 +1,130 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/test/testutil"
+)
+
+// The tests of this file are about an address on a segment that its holder has lost during a pause, or while no member is eligible.
+
+// wantNoClaimFor ends the test if buoy has the address on any machine within the time d.
+func (w *world) wantNoClaimFor(d time.Duration) {
+	w.t.Helper()
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		if carriers := w.segment.listCarriers(testIP); len(carriers) > 0 {
+			w.t.Fatalf("buoy has claimed the address on %v", carriers)
+		}
+	}
+}
+
+// failAllChecks makes all members ineligible, the holder lb1 last.
+func (w *world) failAllChecks() {
+	for _, name := range []string{"lb3", "lb2", "lb1"} {
+		w.nodes[name].failHAProxyCheck()
+		time.Sleep(2 * tickInterval)
+	}
+}
+
+// forEachReasonToStay runs body during a pause, and while no member is eligible.
+func forEachReasonToStay(t *testing.T, body func(t *testing.T, w *world)) {
+	t.Helper()
+	testutil.SlowWithRace(t)
+	for name, begin := range map[string]func(*world){"paused": (*world).pauseMoves, "nobody eligible": (*world).failAllChecks} {
+		t.Run(name, func(t *testing.T) {
+			threeOnASegment(t, func(t *testing.T, w *world) {
+				begin(w)
+				body(t, w)
+			})
+		})
+	}
+}
+
+func TestHolderClaimsALapsedAddressAgain(t *testing.T) {
+	forEachReasonToStay(t, func(t *testing.T, w *world) {
+		for range 2 * maxImmediateRepairs {
+			w.segment.lapse("lb1")
+			w.servedBy("lb1", 3*askTime)
+			time.Sleep(2 * time.Second)
+		}
+		if drifts := w.countDrifts(); drifts > 0 {
+			t.Errorf("%d lapses count as drifts", drifts)
+		}
+	})
+}
+
+func TestHolderLeavesTheAddressToAMachineThatAnswers(t *testing.T) {
+	forEachReasonToStay(t, func(_ *testing.T, w *world) {
+		w.segment.stranger(testIP, "stranger")
+		w.segment.lapse("lb1")
+		w.wantNoClaimFor(time.Minute)
+	})
+}
+
+// TestHolderLeavesTheAddressToAMachineThatHasJustAddedIt: the other machine comes between the verification and the claim.
+func TestHolderLeavesTheAddressToAMachineThatHasJustAddedIt(t *testing.T) {
+	testutil.SlowWithRace(t)
+	threeOnASegment(t, func(_ *testing.T, w *world) {
+		w.pauseMoves()
+		w.drain("lb1", 0)
+		w.segment.lapse("lb1")
+		w.wantNoClaimFor(2 * time.Second)
+		w.segment.stranger(testIP, "stranger")
+		w.undrain("lb1")
+		w.wantNoClaimFor(time.Minute)
+	})
+}
+
+func TestHolderLeavesTheAddressToItsKeepalived(t *testing.T) {
+	forEachReasonToStay(t, func(_ *testing.T, w *world) {
+		w.segment.set(w.segment.keepalivedEnabled, "lb1", true)
+		w.segment.lapse("lb1")
+		w.wantNoClaimFor(time.Minute)
+	})
+}
+
+// TestRestartDuringAPauseClaimsNothing has the cases in which a claim would leave the address on two machines.
+func TestRestartDuringAPauseClaimsNothing(t *testing.T) {
+	testutil.SlowWithRace(t)
+	for name, play := range map[string]func(w *world){
+		"the operator adds it elsewhere afterwards": func(w *world) {
+			w.nodes["lb1"].restartDaemon(time.Second)
+			w.wantNoClaimFor(20 * time.Second)
+			w.segment.stranger(testIP, "stranger")
+		},
+		"the holder boots while its switch port blocks": func(w *world) {
+			w.nodes["lb1"].stopDaemon()
+			w.segment.stranger(testIP, "stranger")
+			w.segment.set(w.segment.blind, "lb1", true)
+			w.nodes["lb1"].startDaemon()
+		},
+		"keepalived runs only on another machine, and stops there": func(w *world) {
+			w.segment.moveKeepalived("lb2")
+			w.nodes["lb1"].restartDaemon(time.Second)
+			w.wantNoClaimFor(time.Minute)
+			w.segment.moveKeepalived("")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			threeOnASegment(t, func(_ *testing.T, w *world) {
+				w.pauseMoves()
+				play(w)
+				w.wantNoClaimFor(time.Minute)
+			})
+		})
+	}
+}
+
+// TestHandOverFromKeepalivedWhileNobodyIsEligible: the resume claims nothing, and then keepalived takes the address along.
+func TestHandOverFromKeepalivedWhileNobodyIsEligible(t *testing.T) {
+	testutil.SlowWithRace(t)
+	threeOnASegment(t, func(_ *testing.T, w *world) {
+		w.watchKeepalived()
+		w.failAllChecks()
+		w.resumeMoves()
+		w.wantNoClaimFor(10 * time.Second)
+		w.segment.moveKeepalived("")
+		w.servedBy("lb1", hintGracePeriod+3*tickInterval)
+	})
+}
