@@ -23,11 +23,12 @@ type fakeKernel struct {
 	Network
 	noAddress, noRoute, noCarrier bool
 	link                          string     // the interface of the default route; "" means eth0
+	ruleLink                      string     // unless "", a routing rule sends the packets from anchorIP out of this interface
 	source                        netip.Addr // the source address of the default route
 	err                           error      // if set, every route lookup fails with this error
 }
 
-func (k *fakeKernel) Route(_, to netip.Addr) (network.Route, error) {
+func (k *fakeKernel) Route(from, to netip.Addr) (network.Route, error) {
 	switch {
 	case k.err != nil:
 		return network.Route{}, k.err
@@ -35,6 +36,8 @@ func (k *fakeKernel) Route(_, to netip.Addr) (network.Route, error) {
 		return network.Route{Local: true}, nil
 	case k.noRoute:
 		return network.Route{}, network.ErrNoRoute
+	case from == anchorIP && k.ruleLink != "":
+		return network.Route{Interface: k.ruleLink, Carrier: true}, nil
 	}
 	return network.Route{Interface: cmp.Or(k.link, "eth0"), Source: k.source, Carrier: !k.noCarrier}, nil
 }

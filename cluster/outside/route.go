@@ -34,6 +34,12 @@ type routeHistory struct {
 	sender netip.Addr
 	// held is true if this member held the floating IP at the latest route lookup.
 	held bool
+	// bypassed is the route that replies left when a routing rule for their source address took effect. If they return to it, the
+	// rule has been lost. Its interface is then not known to work, although it is accepted for other source addresses.
+	bypassed sourceRoute
+	// hasBypassedFailed is true if replies have been dropped on that route. Only a holder can see the rule, so this is remembered
+	// for the next time that this member gets the floating IP.
+	hasBypassedFailed bool
 
 	// firstRouteChecked is true once checkFirstRoute has decided whether the route to the internet that was found at the daemon's
 	// startup can be assumed to work. That is decided only once.
@@ -46,6 +52,12 @@ type routeHistory struct {
 	failed bool
 }
 
+// sourceRoute is the outgoing interface for one source address.
+type sourceRoute struct {
+	sender netip.Addr
+	link   string
+}
+
 // detectWrongRoute returns a description of the fault if replies to the clients of the floating IP now leave through a new
 // interface and seem to be dropped there, and "" otherwise. link is the outgoing interface that the kernel chooses for the source
 // address sender. The function updates history, and accepts the new interface once traffic has shown that it works.
@@ -56,15 +68,20 @@ func (w *Watcher) detectWrongRoute(ip netip.Addr, history *routeHistory, sender 
 	// provider script or hook may add routes along with it.
 	programMayAddRoute := w.mayProgramConfigureNetwork() && !w.state.LastMove(ip, now).Settled(now)
 	isExpected := history.link == "" || sender != history.sender || programMayAddRoute
-	if link != history.link && isExpected && !slices.Contains(history.accepted, link) {
-		history.accepted = append(history.accepted, link)
+	if link != history.link && isExpected {
+		history.acceptLink(link)
+		if sender.IsValid() {
+			history.bypassed, history.hasBypassedFailed = sourceRoute{sender, history.link}, false
+		}
 	}
 	if link != history.link || (holds && !history.held) {
 		history.unverifiedSince, history.failed = time.Time{}, false
 	}
 	history.link, history.sender, history.held = link, sender, holds
 	w.checkFirstRoute(ip, history)
-	if slices.Contains(history.accepted, link) {
+	hasLostRule := history.bypassed == sourceRoute{sender, link}
+	if slices.Contains(history.accepted, link) && !hasLostRule {
+		history.unverifiedSince, history.failed = time.Time{}, false
 		return ""
 	}
 	if history.unverifiedSince.IsZero() {
@@ -72,14 +89,28 @@ func (w *Watcher) detectWrongRoute(ip netip.Addr, history *routeHistory, sender 
 		w.requestAPIProbe(ip, now)
 	}
 	works, fails := w.evaluateNewRoute(ip, history, now)
-	history.failed = (history.failed || fails) && !works
+	history.failed = (history.failed || fails || (hasLostRule && history.hasBypassedFailed)) && !works
+	if hasLostRule {
+		history.hasBypassedFailed = history.failed
+	}
 	if history.failed {
 		return "its answers to clients leave by " + link + ", and seem to get lost there"
 	}
 	if works {
-		history.accepted, history.unverifiedSince = append(history.accepted, link), time.Time{}
+		history.acceptLink(link)
+		history.unverifiedSince = time.Time{}
+	}
+	if works && hasLostRule {
+		history.bypassed = sourceRoute{}
 	}
 	return ""
+}
+
+// acceptLink adds link to the accepted interfaces.
+func (h *routeHistory) acceptLink(link string) {
+	if !slices.Contains(h.accepted, link) {
+		h.accepted = append(h.accepted, link)
+	}
 }
 
 // checkFirstRoute prevents a restart of the daemon from hiding a broken route to the internet. The route found at startup is

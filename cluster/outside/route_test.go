@@ -71,3 +71,66 @@ func TestFirstRouteFromAPrivateAddress(t *testing.T) {
 		}
 	}
 }
+
+// ruleSite is lb1 on an own network, whose default route leaves by eth0.
+type ruleSite struct {
+	kernel  *fakeKernel
+	watcher *Watcher
+	clients *portTraffic
+	now     time.Time
+}
+
+func newRuleSite(settings Settings) *ruleSite {
+	s := &ruleSite{kernel: &fakeKernel{}, clients: &portTraffic{}, now: time.Now()}
+	s.watcher = newKernelWatcher(s.kernel, Options{Carrying: CarriedByBuoy, Settings: settings}, privateIP, "lb2")
+	s.watcher.traffic.byPort = map[netip.AddrPort]*portTraffic{netip.AddrPortFrom(privateIP, 443): s.clients}
+	s.watcher.state.Reports["lb1"] = fsm.Report{Health: fsm.HealthOK}
+	return s
+}
+
+// play lets holder have the floating IP for some seconds, and reports whether lb1 blames its route in the last of them.
+func (s *ruleSite) play(holder string, seconds int, clientsArrive bool) (isBlamed bool) {
+	if state := &s.watcher.state; state.Claims[privateIP].Holder != holder {
+		state.Claims[privateIP] = fsm.Holding{Holder: holder}
+		state.Transitions = append(state.Transitions, fsm.Transition{IP: privateIP, To: holder, At: s.now})
+	}
+	for range seconds {
+		s.now = s.now.Add(time.Second)
+		s.watcher.traffic.sampledAt = s.now
+		s.clients.addSummaries(s.now, sampleSummary{arrived: clientsArrive})
+		isBlamed = pollKernelFault(s.watcher, s.now).ByTraffic
+	}
+	return isBlamed
+}
+
+// TestLostRoutingRule has a rule that sends the answers from the floating IP out of eth1. It is there from the start, or a hook adds it.
+func TestLostRoutingRule(t *testing.T) {
+	for _, byHook := range []bool{false, true} {
+		s := newRuleSite(Settings{HookRuns: byHook})
+		s.play("lb2", 10, false)
+		if byHook {
+			s.play("lb1", 1, false)
+		}
+		s.kernel.ruleLink = "eth1"
+		for _, step := range []struct {
+			name, holder, ruleLink string
+			clientsArrive, want    bool
+		}{
+			{"the rule works", "lb1", "eth1", true, false},
+			{"the site is quiet", "lb1", "eth1", false, false},
+			{"the address has left", "lb2", "eth1", false, false},
+			{"it is back", "lb1", "eth1", true, false},
+			{"the rule is lost", "lb1", "", false, true},
+			{"a standby cannot see the rule", "lb2", "", false, false},
+			{"the address is back, and the rule is not", "lb1", "", false, true},
+			{"the rule is back", "lb1", "eth1", true, false},
+			{"it is removed, because clients need it no longer", "lb1", "", true, false},
+			{"the site is quiet without it", "lb1", "", false, false},
+		} {
+			s.kernel.ruleLink = step.ruleLink
+			if isBlamed := s.play(step.holder, 120, step.clientsArrive); isBlamed != step.want {
+				t.Errorf("by a hook: %v: %s: the route is blamed: %v", byHook, step.name, isBlamed)
+			}
+		}
+	}
+}
