@@ -79,7 +79,7 @@ func TestPauseBeforeTheRequest(t *testing.T) {
 		order := fsm.Order{IP: testIP, To: lb1.member.ID, Code: fsm.MoveDrift}
 		var fence assigner.Fence
 		w.must(lb1.callOnLoop(context.Background(), func(l *loop) error {
-			fence, _ = l.newFence(l.lead, &order)
+			fence, _ = l.newFence(l.lead, &order, true)
 			return nil
 		}))
 		w.pauseMoves()

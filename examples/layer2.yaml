@@ -14,6 +14,7 @@ provider:
   layer2:
     interface: eth1                 # an Ethernet interface that is up; the same segment on all nodes
     verify_interval: 30s            # 5s..10m; how often to check on the network who holds them
+    keep_without_majority: false    # true: the holder keeps them without a majority, and two machines may answer
 
 checks:
   - haproxy:

@@ -11,6 +11,10 @@
 // stopped. A process that did not run for a second has lost the address: the keeper does not add it
 // again, which takes a new claim. It tells the leader so (package reclaim).
 //
+// With keep_without_majority, a former leader does not release its addresses, but hands them to the guard.
+// The keeper then renews them without announcements. The guard listens and probes, and removes an address
+// when another machine has it, or when the router no longer answers.
+//
 // The right to write is checked right before the address is added, and again right after. If it has
 // ended in between, the address is removed before it has been announced.
 //

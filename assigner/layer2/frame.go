@@ -58,6 +58,17 @@ func buildProbe(mac net.HardwareAddr, source, ip netip.Addr) []byte {
 	return buildARP(arpRequest, mac, netip.IPv4Unspecified(), noMAC, ip)
 }
 
+// buildProbeTo is buildProbe for a probe that goes only to the machine with the MAC address to. If to is nil, the probe goes to all
+// machines.
+func buildProbeTo(to, mac net.HardwareAddr, source, ip netip.Addr) []byte {
+	frame := buildProbe(mac, source, ip)
+	if to != nil && ip.Is6() {
+		frame = buildND(mac, source, ip, neighborSolicitation, 0, ip)
+	}
+	copy(frame, to) // An Ethernet frame begins with its destination.
+	return frame
+}
+
 // parseAnswer returns the sender's MAC address, and reports whether the received frame says that the sender has ip.
 func parseAnswer(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
 	if ip.Is6() {
@@ -95,8 +106,13 @@ func parseARPAnswer(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
 	return mac, sender == ip
 }
 
+// isARPRequest reports whether a frame that parseAnswer has accepted is an ARP request.
+func isARPRequest(frame []byte) bool {
+	return binary.BigEndian.Uint16(frame[12:]) == etherARP && binary.BigEndian.Uint16(frame[20:]) == arpRequest
+}
+
 // buildND returns a neighbour discovery message about target (RFC 4861, sections 4.3 and 4.4), with its link-layer
-// address option. dst is a multicast address.
+// address option. The frame goes to the multicast group dst.
 func buildND(mac net.HardwareAddr, src, dst netip.Addr, kind byte, flags uint32, target netip.Addr) []byte {
 	group := dst.As16()
 	b := buildEthernetHeader(append(net.HardwareAddr{0x33, 0x33}, group[12:]...), mac, etherIPv6, ipv6Len+ndLen)

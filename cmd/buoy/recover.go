@@ -18,6 +18,7 @@ func newRecoverCommand(g *globals) *cobra.Command {
 		Short: "Continue with this node alone after losing the quorum for good",
 		Long: `Make this node the only member of its cluster, after most members were lost for good. In a pair, use it
 if the member with the vote is lost. Stop this node's daemon first. A copy of the old state is kept.
+With layer2, a holder that has kept the address without a majority loses it until its daemon runs again.
 
 The command is refused if any other member answers. A silent member may only be isolated, so it is also
 refused if a lost member still serves or moves the address. --force overrides only the second check.

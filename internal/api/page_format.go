@@ -21,12 +21,6 @@ func (p page) Title() string {
 // Listed reports whether the page says where each address is, because the title does not, or findings follow the title.
 func (p page) Listed() bool { return len(p.Addresses) > 1 || len(p.Problems) > 0 }
 
-// WithoutHolder reports whether no machine has the addresses, whatever the log says. That is so on the members' own network
-// while there is no leader, because only the leader holds addresses there.
-func (p page) WithoutHolder() bool {
-	return p.OnOwnNetwork() && p.Raft.Leader == "" && !p.Electing() && p.Others == nil
-}
-
 // Sorted returns the members, with the holders of addresses first.
 func (p page) Sorted() []view.Member {
 	holders := slices.DeleteFunc(slices.Clone(p.Members), func(m view.Member) bool { return !p.Holds(m) })

@@ -49,6 +49,8 @@ type Address struct {
 	Wait *Wait `json:"wait,omitempty"`
 	// Succession is missing without a leader.
 	Succession *Succession `json:"succession,omitempty"`
+	// Kept says that Holder is known to have the address on an own network, although the node that answers has no leader.
+	Kept bool `json:"kept,omitempty"`
 	// CutOff says why clients do not reach the holder; it is empty if they do, as far as is known.
 	CutOff string `json:"cut_off,omitempty"`
 	// ServedBy is the best standby that serves what the holder's clients miss. It is missing if there is none.

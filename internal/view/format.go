@@ -249,7 +249,7 @@ func (s Status) VerifiedText(ip Address) string {
 
 // DescribeHeldSince returns since when the holder has had ip, after a comma. It is "" if that is not known.
 func (s Status) DescribeHeldSince(ip Address) string {
-	if ip.Since == nil || (s.OnOwnNetwork() && s.Raft.Leader == "") { // With layer2, only a leader has the address.
+	if ip.Since == nil || (s.OnOwnNetwork() && s.Raft.Leader == "" && !ip.Kept) {
 		return ""
 	}
 	return ", held since " + formatTimeOfDay(s.Time, *ip.Since)

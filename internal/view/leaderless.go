@@ -17,7 +17,7 @@ func (s Status) leaderlessFindings() []Finding {
 
 // leaderlessClientFindings returns why the clients of a holder that answers this node fail. That can be repaired without a leader.
 func (s Status) leaderlessClientFindings() (found []Finding) {
-	if s.OnOwnNetwork() || s.isOwnHoldUnconfirmed() {
+	if s.mayLackAddress() || s.isOwnHoldUnconfirmed() {
 		return nil
 	}
 	for _, ip := range s.Addresses {
@@ -149,10 +149,10 @@ var adviceSeeLog = remedy.Advise("read the log: %s", commandLog)
 // member that seems to serve.
 func (s Status) addLeaderlessOutlook(f Finding) Finding {
 	switch {
-	case s.OnOwnNetwork() && s.MayOthersHaveLeader():
-		return f.AddSentence("%s does not have the address, and cannot tell whether one of the others has it", s.Self).withHealth(HealthDegraded)
-	case s.OnOwnNetwork(): // A leader that loses its majority removes the address from its machine.
-		return f.AddSentence("Without a leader, no machine has the address").withHealth(HealthDegraded)
+	case s.mayLackAddress():
+		return f.AddSentence("%s", s.describeDroppedAddresses()).withHealth(HealthDegraded)
+	case s.OnOwnNetwork():
+		f = f.AddSentence("%s", s.describeKeptAddresses())
 	case s.isOwnHoldUnconfirmed():
 		return f.AddSentence("The cloud does not confirm that %s still has the address", s.Self).withHealth(HealthDegraded)
 	case !slices.ContainsFunc(s.Members, s.Holds):

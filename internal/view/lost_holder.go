@@ -31,6 +31,7 @@ func (s *Status) AddLostHolders(all []LostHolder) {
 		if h.HasTakenOver {
 			s.Addresses[a] = Address{IP: h.IP, Holder: h.Member, Instance: s.Members[m].Instance, State: AddressUnverified}
 		}
+		s.Addresses[a].Kept = s.OnOwnNetwork()
 		if h.WasGiven {
 			s.Addresses[a].State, s.Addresses[a].VerifiedAt = AddressClaimed, new(s.Time)
 		}

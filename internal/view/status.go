@@ -132,7 +132,7 @@ type Leader struct {
 // Leads reports whether this is the leader's own view.
 func (s Status) Leads() bool { return s.LeaderID == s.Node.ID && s.Raft.State == "Leader" }
 
-// OnOwnNetwork reports whether the balancers carry the address themselves, without a cloud. Then only the leader can have it.
+// OnOwnNetwork reports whether the balancers carry the address themselves, without a cloud. Then only the leader can claim it.
 func (s Status) OnOwnNetwork() bool {
 	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Provider == "layer2" })
 }

@@ -139,7 +139,10 @@ func (p Provider) listSettings() []setting {
 			{"timeout", c.Timeout, needsRestart},
 		}
 	case p.Layer2 != nil:
-		keys = []setting{{"interface", p.Layer2.Interface, needsRestart}}
+		keys = []setting{
+			{"interface", p.Layer2.Interface, needsRestart},
+			{"keep_without_majority", p.Layer2.KeepWithoutMajority, needsRestart},
+		}
 	default:
 		return nil
 	}

@@ -59,6 +59,14 @@ func Compose(shared string, o MachineSettings) (string, error) {
 	return text, err
 }
 
+// AddKeepWithoutMajority returns the text that [Config.Share] has returned for the provider layer2, with keep_without_majority on.
+func AddKeepWithoutMajority(shared string) string {
+	top := buildTree(new(document).parseYAML([]byte(shared))).(mapping)
+	provider := top.findChild("provider")
+	keys := provider.findChild("layer2").withKey("keep_without_majority", true)
+	return top.withKey("provider", provider.withKey("layer2", keys)).String()
+}
+
 // buildNodeSection returns the keys of the section "node" whose values differ from the defaults.
 func (m MachineSettings) buildNodeSection() mapping {
 	n, keys := m.Node, mapping{}

@@ -120,7 +120,8 @@ type Command struct {
 
 // Layer2 configures the provider that adds the addresses to an interface of this machine.
 type Layer2 struct {
-	Interface string // 1..15 bytes
+	Interface           string // 1..15 bytes
+	KeepWithoutMajority bool
 }
 
 // Check is one health check. Exactly one of the kinds is set.

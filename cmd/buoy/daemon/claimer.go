@@ -7,8 +7,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/assigner/layer2"
 	"github.com/buoy-lb/buoy/cluster"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/api"
+	"github.com/buoy-lb/buoy/internal/keep"
 )
 
 // measuredClaimer is a Claimer that records the outcome and duration of each claim in the metrics.
@@ -17,12 +20,23 @@ type measuredClaimer struct {
 	metrics *api.Metrics
 }
 
-// newClaimer returns a Claimer for p that records metrics. It returns a nil interface if p is nil, as on a witness.
-func newClaimer(p assigner.Provider, m *api.Metrics, log hclog.Logger) cluster.Claimer {
+// keepingClaimer is the Claimer of a node with keep_without_majority.
+type keepingClaimer struct {
+	measuredClaimer
+	keep.Guard
+}
+
+// newClaimer returns a Claimer for p, which cfg has configured, that records metrics. It returns a nil interface if p is nil, as on a
+// witness.
+func newClaimer(p assigner.Provider, cfg config.Provider, m *api.Metrics, log hclog.Logger) cluster.Claimer {
 	if p == nil {
 		return nil
 	}
-	return measuredClaimer{assigner.New(p, log), m}
+	claimer := measuredClaimer{assigner.New(p, log), m}
+	if segment, isLayer2 := p.(*layer2.Provider); isLayer2 && cfg.Layer2.KeepWithoutMajority {
+		return keepingClaimer{claimer, segment.Guard()}
+	}
+	return claimer
 }
 
 // tokenRenewedFunc returns the function that reports whether p has got a new token, or nil if p has no such function.

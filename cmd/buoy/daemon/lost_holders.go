@@ -41,9 +41,6 @@ type lostHolderFinder struct {
 }
 
 func newLostHolderFinder(current func() *config.Config, provider assigner.Provider) lostHolderFinder {
-	if current().Provider.Layer2 != nil { // There, only a leader has the address, so no lost member has it without a majority.
-		provider = nil
-	}
 	return lostHolderFinder{config: current, provider: provider, connect: network.Connect, isOwn: network.IsOwn}
 }
 

@@ -25,7 +25,8 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 	// A daemon that has just started finds a leader in a moment, unless the other members are silent.
 	isStarting := time.Since(a.startedAt) <= startNoticeDelay
 	queries, endQueries := context.WithCancel(context.WithoutCancel(ctx))
-	members, holdsAlone, isElecting := slices.Clone(own.Members), own.HoldsAlone, own.Electing()
+	members, isElecting := slices.Clone(own.Members), own.Electing()
+	mayBeElsewhere := !own.HoldsAlone && (!own.OnOwnNetwork() || own.MayBeKeptElsewhere())
 	var holders []view.LostHolder
 	hasNetwork := true
 	var search sync.WaitGroup
@@ -35,7 +36,7 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 				return
 			}
 			search.Go(func() { hasNetwork = a.hasNetwork(ctx) })
-			if !holdsAlone {
+			if mayBeElsewhere {
 				holders = a.lost.find(context.WithoutCancel(ctx), members)
 			}
 		})

@@ -1,0 +1,214 @@
+package layer2
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/internal/keep"
+)
+
+const (
+	// guardInterval is the time between two rounds of the guard's probes. Each round has one broadcast, however many addresses are
+	// kept, because some switches shut a port at 15 broadcasts a second.
+	guardInterval = 250 * time.Millisecond
+	// maxUnanswered is after how many unanswered probes in a row a router counts as lost. The guard counts probes and not time, so
+	// that a short pause of this machine does not speak against the router.
+	maxUnanswered = 4
+)
+
+// guard is the keep.Guard of a Provider.
+type guard struct {
+	provider *Provider
+	watching sync.Mutex // held by the one call of Keep that sends probes
+
+	mu      sync.Mutex
+	routers map[netip.Addr]router // by the floating IP that depends on it; a router that has not answered CanKeep is missing
+}
+
+// Guard returns what lets this machine keep its addresses without a majority. Call it only once.
+func (p *Provider) Guard() keep.Guard { return &guard{provider: p} }
+
+// CanKeep implements keep.Guard.
+func (g *guard) CanKeep(ctx context.Context, ips ...netip.Addr) bool {
+	if len(g.listKept()) == 0 { // Otherwise Keep is probing the routers, and there must be no further broadcasts.
+		found := g.provider.link.findRouters(ctx, ips)
+		g.mu.Lock()
+		g.routers = found
+		g.mu.Unlock()
+	}
+	return !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !g.routerOf(ip).ip.IsValid() })
+}
+
+// routerOf returns the router on which ip depends, or the zero router.
+func (g *guard) routerOf(ip netip.Addr) router {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.routers[ip.Unmap()]
+}
+
+// IsKept implements keep.Guard.
+func (g *guard) IsKept(ip netip.Addr) bool { return slices.Contains(g.listKept(), ip.Unmap()) }
+
+// listKept returns the kept addresses in a fixed order.
+func (g *guard) listKept() (kept []netip.Addr) {
+	p := g.provider
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for ip := range p.keepers {
+		if p.isKept(ip) {
+			kept = append(kept, ip)
+		}
+	}
+	slices.SortFunc(kept, netip.Addr.Compare)
+	return kept
+}
+
+// Keep implements keep.Guard.
+func (g *guard) Keep(ctx context.Context, term uint64) {
+	g.beginKeeping(term)
+	g.watching.Lock()
+	defer g.watching.Unlock()
+	if len(g.listKept()) == 0 {
+		return
+	}
+	if err := g.watch(ctx); err != nil {
+		for _, ip := range g.listKept() {
+			g.giveUp(ip, err)
+		}
+	}
+}
+
+// beginKeeping ends the announcements of the addresses that were claimed in term or earlier.
+func (g *guard) beginKeeping(term uint64) {
+	p := g.provider
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for ip, k := range p.keepers {
+		if k.isRunning() && assigner.Epoch(k.claim) <= term && !k.isKept.Swap(true) {
+			p.log.Info("keeping the address until another machine has it", "ip", ip)
+		}
+	}
+}
+
+// watch sends probes and handles the answers, until no address is kept or ctx ends. It fails if it cannot listen.
+func (g *guard) watch(ctx context.Context) error {
+	attrs, err := g.provider.link.readUsableAttrs()
+	if err != nil {
+		return err
+	}
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	frames := make(chan []byte)
+	for _, family := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+		conn, err := listenForAnswers(attrs.Index, family)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		readers.Go(func() { readFrames(ctx, conn, frames) })
+	}
+
+	unanswered := map[netip.Addr]int{} // by the router's address
+	kept := g.listKept()
+	nextRound := time.After(0)
+	for round := 0; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case frame := <-frames:
+			g.handleFrame(frame, kept, unanswered)
+		case <-nextRound:
+			kept = g.listKept()
+			if len(kept) == 0 {
+				return nil
+			}
+			g.probeRouters(kept, unanswered)
+			g.askWhoHas(kept[round%len(kept)])
+			round++
+			nextRound = time.After(guardInterval)
+		}
+	}
+}
+
+// readFrames passes on what conn receives, until ctx ends or reading fails. After a failure, the routers seem not to answer.
+func readFrames(ctx context.Context, conn *os.File, frames chan<- []byte) {
+	for {
+		frame := make([]byte, maxFrame)
+		n, err := conn.Read(frame)
+		if err != nil {
+			return
+		}
+		select {
+		case frames <- frame[:n]:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// handleFrame gives up the address that another machine has according to frame, and notes an answer of a router.
+func (g *guard) handleFrame(frame []byte, kept []netip.Addr, unanswered map[netip.Addr]int) {
+	for _, ip := range kept {
+		if from, isAnswer := parseAnswer(frame, ip); isAnswer && !isOwnMAC(from) {
+			g.giveUp(ip, fmt.Errorf("the machine %s has it", from))
+		}
+	}
+	for routerIP := range unanswered {
+		// A request does not show that the router hears this machine.
+		if _, isFromRouter := parseAnswer(frame, routerIP); isFromRouter && !isARPRequest(frame) {
+			unanswered[routerIP] = 0
+		}
+	}
+}
+
+// probeRouters probes the routers of the kept addresses, and gives up each address whose router is lost. A machine that is deaf would
+// not hear the next holder. Its own ARP requests, which name the address as their sender, would draw the clients away from there.
+func (g *guard) probeRouters(kept []netip.Addr, unanswered map[netip.Addr]int) {
+	toProbe := map[netip.Addr]router{}
+	for _, ip := range kept {
+		switch r := g.routerOf(ip); {
+		case !r.ip.IsValid():
+			g.giveUp(ip, errors.New("no router has answered on the interface"))
+		case unanswered[r.ip] >= maxUnanswered:
+			g.giveUp(ip, fmt.Errorf("the router %s no longer answers", r.ip))
+		default:
+			toProbe[r.ip] = r
+		}
+	}
+	for _, r := range toProbe {
+		_ = g.provider.link.sendProbe(r.ip, r.mac) // A probe that cannot be sent stays unanswered.
+		unanswered[r.ip]++
+	}
+}
+
+// askWhoHas sends a probe for ip, because listening alone would miss a holder whose announcements were lost. It gives ip up if the
+// interface cannot send, as without a carrier.
+func (g *guard) askWhoHas(ip netip.Addr) {
+	if err := g.provider.link.sendProbe(ip, nil); err != nil {
+		g.giveUp(ip, err)
+	}
+}
+
+// giveUp removes ip, unless it is no longer kept.
+func (g *guard) giveUp(ip netip.Addr, reason error) {
+	p := g.provider
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.isKept(ip) {
+		return
+	}
+	err := p.removeAddress(ip)
+	p.log.Warn("no longer keeping the address", "ip", ip, "reason", reason)
+	if err != nil {
+		p.log.Warn("the address expires by itself", "ip", ip, "error", err)
+	}
+}

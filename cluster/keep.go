@@ -1,0 +1,110 @@
+package cluster
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/keep"
+)
+
+// This file decides what happens to the addresses that a machine carries when its term as leader ends. By default it releases them.
+// With keep_without_majority it keeps each address until the log names another member, or the keep.Guard gives it up.
+
+const (
+	// releaseTimeout bounds the removal of the addresses from this machine.
+	releaseTimeout = 2 * time.Second
+	// routerInterval is the time between two tests whether this node could keep the addresses, and routerTimeout bounds one test.
+	routerInterval = 30 * time.Second
+	routerTimeout  = 5 * time.Second
+)
+
+// keepingState is what the loop remembers for keep_without_majority.
+type keepingState struct {
+	term      uint64    // the last term whose addresses this machine may keep
+	testAt    time.Time // when the next test of the router is due
+	isTesting bool
+}
+
+// guard returns the Claimer as a keep.Guard, or nil if this node keeps no addresses.
+func (n *Node) guard() keep.Guard {
+	guard, _ := n.cfg.Claimer.(keep.Guard)
+	return guard
+}
+
+// isKept reports whether this machine has ip only because it has kept it from a former term.
+func (n *Node) isKept(ip netip.Addr) bool { return n.guard() != nil && n.guard().IsKept(ip) }
+
+// keepOrRelease keeps or releases the addresses that this machine has claimed in term, which has ended, or earlier. A leader logs a
+// move before it hands over to the target, so it keeps nothing then.
+func (l *loop) keepOrRelease(term uint64) {
+	if l.guard() == nil {
+		l.wg.Go(func() { l.releaseAddresses(term, l.cfg.FloatingIPs...) })
+		return
+	}
+	l.keeping.term = max(l.keeping.term, term)
+	moved := l.listMovedAddresses(l.replica.State())
+	l.wg.Go(func() {
+		l.releaseAddresses(term, moved...)
+		l.guard().Keep(l.ctx, term)
+	})
+}
+
+// releaseMovedAddresses releases each kept address for which the log now names another member.
+func (l *loop) releaseMovedAddresses(state fsm.State) {
+	term := l.keeping.term
+	if term == 0 {
+		return // Nothing has been kept yet.
+	}
+	for _, ip := range l.listMovedAddresses(state) {
+		if l.isKept(ip) {
+			l.wg.Go(func() { l.releaseAddresses(term, ip) })
+		}
+	}
+}
+
+// listMovedAddresses returns the addresses that, according to the log, are at another member or are to go there.
+func (n *Node) listMovedAddresses(state fsm.State) (moved []netip.Addr) {
+	for _, ip := range n.cfg.FloatingIPs {
+		target, _ := state.HolderOf(ip)
+		if order, isOpen := state.OpenOrder(ip); isOpen {
+			target = order.To
+		}
+		if target != n.cfg.Member.ID {
+			moved = append(moved, ip)
+		}
+	}
+	return moved
+}
+
+// releaseAddresses removes from this machine those of ips that it claimed in term or earlier; term 0 means any term. It
+// does nothing unless the machine carries the addresses itself.
+func (n *Node) releaseAddresses(term uint64, ips ...netip.Addr) {
+	if n.cfg.Claimer == nil || len(ips) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	if err := n.cfg.Claimer.Release(ctx, term, ips...); err != nil {
+		n.log.Error("the address may still be on this machine", "error", err)
+	}
+}
+
+// testRouterIfDue finds out whether this node could keep the addresses, and tells the other members through fsm.Member.KeepsAddresses.
+func (l *loop) testRouterIfDue(now time.Time) {
+	if l.guard() == nil || l.keeping.isTesting || l.keeping.testAt.After(now) {
+		return
+	}
+	l.keeping.isTesting = true
+	l.keeping.testAt = now.Add(routerInterval)
+	l.wg.Go(func() {
+		ctx, cancel := context.WithTimeout(l.ctx, routerTimeout)
+		defer cancel()
+		canKeep := l.guard().CanKeep(ctx, l.cfg.FloatingIPs...)
+		l.postToLoop(func(l *loop) {
+			l.keeping.isTesting = false
+			l.self.update(func(*fsm.Report) { l.self.member.KeepsAddresses = canKeep })
+		})
+	})
+}

@@ -1,0 +1,114 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/buoy-lb/buoy/internal/remedy"
+)
+
+// This file says which machine has an address on an own network, where a claim ends with the holder's leadership.
+
+// mayLackAddress reports whether this node, which has no leader, is on an own network and knows of no machine that has an address.
+func (s Status) mayLackAddress() bool {
+	return s.OnOwnNetwork() && (len(s.Addresses) == 0 || len(s.listDroppedAddresses()) > 0)
+}
+
+// listDroppedAddresses returns the addresses that no machine is known to keep.
+func (s Status) listDroppedAddresses() (dropped []string) {
+	for _, ip := range s.Addresses {
+		if !ip.Kept {
+			dropped = append(dropped, ip.IP.String())
+		}
+	}
+	return dropped
+}
+
+// KnowsOnlyLastHolder reports whether the holder of ip may have dropped it for lack of a leader. It needs only what is sent as JSON.
+func (s Status) KnowsOnlyLastHolder(ip Address) bool {
+	if !s.OnOwnNetwork() || s.Raft.Leader != "" || ip.Kept {
+		return false
+	}
+	isConfirmedByOthers := ip.State == AddressClaimed // This node is isolated, and shows the view of their leader.
+	return ip.Holder == s.Self || (!s.Electing() && !isConfirmedByOthers)
+}
+
+// MayBeKeptElsewhere reports whether it is worth asking the segment who has the addresses: another member may keep them, and this node
+// keeps none.
+func (s Status) MayBeKeptElsewhere() bool {
+	keepsNone := len(s.listDroppedAddresses()) == len(s.Addresses)
+	return keepsNone && slices.ContainsFunc(s.Members, func(m Member) bool { return m.KeepsAddresses && m.ID != s.Self })
+}
+
+// describeDroppedAddresses returns what this node knows about the addresses that no machine is known to keep.
+func (s Status) describeDroppedAddresses() string {
+	which := "the address"
+	if dropped := s.listDroppedAddresses(); len(dropped) < len(s.Addresses) {
+		which = joinNames(dropped, "or")
+	}
+	mayKeep := func(m Member) bool {
+		isAnsweringHolder := m.State != StateUnreachable && s.Holds(m)
+		return m.KeepsAddresses && m.ID != s.Self && (isAnsweringHolder || m.Silence != "")
+	}
+	// During a pause, keepalived or an operator may have added the address somewhere.
+	if s.MayOthersHaveLeader() || slices.ContainsFunc(s.Members, mayKeep) || s.Paused != nil {
+		return fmt.Sprintf("%s does not have %s, and cannot tell whether one of the others has it", s.Self, which)
+	}
+	return "Without a leader, no machine has " + which
+}
+
+// describeKeptAddresses returns which member has the addresses, all of which are kept.
+func (s Status) describeKeptAddresses() string {
+	if keeper, isKept := s.findKeepingMember(); isKept {
+		return keeper.ID + " keeps the address, but would lose it if buoy restarted there"
+	}
+	return s.Addresses[0].Holder + " still has the address"
+}
+
+// findKeepingMember returns a member that answers this node, and has an address only as long as its daemon runs. During a pause it
+// finds none, because the address may be keepalived's.
+func (s Status) findKeepingMember() (Member, bool) {
+	for _, ip := range s.Addresses {
+		if holder, _ := s.Member(ip.Holder); ip.Kept && holder.KeepsAddresses && holder.State != StateUnreachable && s.Paused == nil {
+			return holder, true
+		}
+	}
+	return Member{}, false
+}
+
+// wouldRestartDropAddress reports whether this leader would lose its majority if another member restarted, and the address with it.
+func (s Status) wouldRestartDropAddress() bool {
+	if !s.OnOwnNetwork() || !s.Leads() || s.Raft.Tolerates > 0 || len(s.Addresses) == 0 {
+		return false
+	}
+	// Beyond three voters, members that are shut down give up their votes, as long as an odd number remains.
+	hasStoppedVoter := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Voter && m.Off })
+	if s.Raft.Voters > 3 && (s.Raft.Voters%2 == 0 || hasStoppedVoter) {
+		return false
+	}
+	leader, _ := s.Own() // The leader has the address, or is about to claim it.
+	ip := s.Addresses[0]
+	if s.Paused != nil && (ip.Holder != leader.ID || ip.VerifiedAt == nil || ip.HeldByKeepalived) {
+		return false // buoy does not have the address.
+	}
+	return leader.State != StateWitness && !leader.KeepsAddresses
+}
+
+// describeRiskOfRestart returns the sentence for wouldRestartDropAddress.
+func (s Status) describeRiskOfRestart() string {
+	who := "it"
+	if len(s.listMissingVoters()) > 1 {
+		who = "one of the missing members"
+	}
+	return "Until " + who + " is back, a restart of any other member leaves the address on no machine"
+}
+
+// handOverManual describes how to hand the address over from keepalived.
+const handOverManual = "/usr/share/doc/buoy/docs/from-keepalived.md#hand-over-without-a-gap"
+
+// adviseOnHandOver returns how to end the pause while keepalived has ip on the interface of its holder.
+func adviseOnHandOver(ip Address) remedy.Advice {
+	const disable remedy.Command = "sudo systemctl disable --now keepalived"
+	return remedy.Advise("to hand over, run on each balancer without the address: %s. Then on %s: %s",
+		disable, ip.HolderText(), commandResume+" && "+disable)
+}
