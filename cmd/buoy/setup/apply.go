@@ -88,6 +88,7 @@ func (s *Setup) changeHAProxy(ctx context.Context, m *machineFacts, p *plan) err
 	}
 	if len(p.haproxy.Added) > 0 {
 		s.printText("  updated haproxy.cfg (backup: %s)", filepath.Base(m.haproxy.Backup))
+		s.printText("  if haproxy.cfg is deployed from somewhere else, add the new lines there too")
 	}
 	if p.haproxy.Monitor != "" {
 		s.printText("  HAProxy answers at %s", p.haproxy.Monitor)

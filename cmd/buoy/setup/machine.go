@@ -57,6 +57,8 @@ type Machine struct {
 	findCloud     func(ctx context.Context) (cloud clouds.Cloud, place assigner.Place, answers bool)
 	findInterface func(own netip.Addr) (name string, network netip.Prefix, err error)
 	findHolder    func(ctx context.Context, iface string, ip netip.Addr) (mac string, holder assigner.Instance, err error)
+	listAddresses func(iface string) (addresses []netip.Prefix, exists bool)
+	canKeep       func(ctx context.Context, iface string, ips []netip.Addr) bool // whether keep_without_majority would work
 	checkListen   func(ctx context.Context, address string) error
 }
 
@@ -67,6 +69,7 @@ func ThisMachine() Machine {
 		findHAProxy: findRunningHAProxy, explainStart: haproxycfg.ExplainFailedStart, canDaemonOpen: canDaemonOpen, canDaemonRead: canDaemonRead,
 		findCloud:     func(ctx context.Context) (clouds.Cloud, assigner.Place, bool) { return wiring.FindCloud(ctx, "") },
 		findInterface: findInterface, findHolder: findHolderOnLink, checkListen: peernet.CheckListen,
+		listAddresses: listAddresses, canKeep: canKeepOnLink,
 		unitMentions: unitMentions, credentialDir: "/run/credentials/buoy.service",
 	}
 }

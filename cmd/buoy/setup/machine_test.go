@@ -42,6 +42,9 @@ type fakeMachine struct {
 	size          int           // of that cluster after the join
 	partnerHasKey bool          // the second of two members has `pair: true`
 
+	addresses   []netip.Prefix // of eth0
+	hasNoRouter bool
+
 	shared string         // the configuration that it gets with a code
 	kind   clouds.Cloud   // the zero Cloud unless the test puts it into a known cloud
 	place  assigner.Place // in that cloud
@@ -64,7 +67,8 @@ func newFakeMachine(t *testing.T) *fakeMachine {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return &fakeMachine{t: t, dir: dir, size: 3, shared: sharedConfig, errors: map[string]error{}}
+	own := []netip.Prefix{netip.MustParsePrefix("10.114.0.2/24")}
+	return &fakeMachine{t: t, dir: dir, size: 3, shared: sharedConfig, errors: map[string]error{}, addresses: own}
 }
 
 // newFakeMember returns a machine that is one of three members, and whose files fit each other.
@@ -283,7 +287,9 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 		findHolder: func(context.Context, string, netip.Addr) (string, assigner.Instance, error) {
 			return "", assigner.Instance{}, nil
 		},
-		checkListen: func(context.Context, string) error { return nil },
+		listAddresses: func(string) ([]netip.Prefix, bool) { return f.addresses, true },
+		canKeep:       func(context.Context, string, []netip.Addr) bool { return !f.hasNoRouter },
+		checkListen:   func(context.Context, string) error { return nil },
 	}
 	return s, shown
 }

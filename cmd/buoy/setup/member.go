@@ -141,7 +141,8 @@ func (s *Setup) awaitSettled(ctx context.Context, m *machineFacts) error {
 	return s.awaitAddresses(ctx, m)
 }
 
-// collectFindings returns the doctor's problems and warnings, and a warning if haproxy.cfg lacks lines.
+// collectFindings returns the doctor's problems and warnings, and a warning each if haproxy.cfg lacks lines, and if the
+// interface for layer2 lacks an address of its own.
 func (s *Setup) collectFindings(ctx context.Context, m *machineFacts) ([]doctor.Finding, error) {
 	defer s.printIfSlow("running the checks of buoy doctor")()
 	found, err := s.Machine.runDoctor(ctx, s.Config, s.Socket)
@@ -163,6 +164,10 @@ func (s *Setup) collectFindings(ctx context.Context, m *machineFacts) ([]doctor.
 			Check: "haproxy", State: doctor.Warning, Code: view.HAProxyLines, Repair: view.RepairHAProxyLines,
 			Found: m.haproxy.Path + " lacks lines that buoy needs", Remedy: `run "sudo buoy setup"`,
 		})
+	}
+	if err := s.checkOwnAddress(m.config); err != nil {
+		fact, todo := remedy.Split(err)
+		found = append(found, doctor.Finding{Check: "layer2", State: doctor.Warning, Found: fact, Remedy: todo})
 	}
 	return found, nil
 }
