@@ -33,7 +33,7 @@ func Check(cfg *config.Config) error {
 	case cfg.Node.Role == config.RoleWitness:
 		return errors.New("this node is a witness, and has no clients")
 	case cfg.Provider.Layer2 != nil:
-		return errors.New("with provider layer2 the address leaves this machine when the daemon stops")
+		return errors.New("with provider layer2 the address leaves this machine when the daemon stops, and a move takes under a second anyway")
 	case len(cfg.Ports) == 0:
 		return remedy.Add(errors.New("ports: missing"), "required: the ports on which clients reach HAProxy, such as [80, 443]")
 	}

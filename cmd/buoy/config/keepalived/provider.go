@@ -81,6 +81,9 @@ func (c *conversion) explainPrefix(a virtualAddress, iface string) {
 	c.result.Subnets = append(c.result.Subnets, prefix.Masked())
 	c.writeComment(0, "%s (%s): buoy adds a /%d, and no route. If no other address on %s is in %s, add a permanent route: %s dev %s",
 		prefix, c.formatPosition(a.line.at), a.ip.BitLen(), iface, prefix.Masked(), prefix.Masked(), iface)
+	if a.ip.Is4() {
+		c.writeComment(0, "%s needs an IPv4 address of its own too, even 169.254.7.2/32: Linux deletes its routes with its last one", iface)
+	}
 }
 
 // writeFloatingIPs writes the addresses, or a placeholder if ips is empty.
