@@ -84,7 +84,7 @@ func (m *machine) completeOwnView(own view.Status) view.Status {
 				own.Members[i].Silence = view.SilenceOfMachine
 			}
 		}
-		if holder := m.holderOf(m.ips[0]); m.provider != layer2 { // There, no cloud can name the holder.
+		if holder := m.holderOf(m.ips[0]); m.provider != layer2 || (own.MayBeKeptElsewhere() && holder != nil) {
 			own.AddLostHolders([]view.LostHolder{{IP: m.ips[0], Member: holder.String(), Accepts: holder.isReachedByMembers(true)}})
 		}
 	})

@@ -191,8 +191,8 @@ func (m *machine) listClientPorts() *fsm.ClientPorts {
 }
 
 func (m *machine) checkSide() fsm.Check {
-	c := fsm.Check{Name: "side", Known: true, OK: !m.sideCheck}
-	if m.sideCheck {
+	c := fsm.Check{Name: "side", Known: true, OK: !m.sideCheck && !m.requiredCheck, Fault: m.requiredCheck}
+	if m.sideCheck && !m.requiredCheck {
 		c.Weight = -5
 	}
 	return c

@@ -66,12 +66,13 @@ type faults struct {
 	stalledUntil time.Time // no write to the disk ends before
 	cursed       bool      // floating IPs do not arrive here, although its own address works
 
-	haproxyDead  bool
-	haproxyHangs bool      // its ports stay open
-	returnsAt    time.Time // when systemd has restarted HAProxy
-	reloading    bool      // the states of the backends are not known
-	socketLost   bool      // HAProxy does not list its backends
-	sideCheck    bool      // a check with the weight -5 fails
+	haproxyDead   bool
+	haproxyHangs  bool      // its ports stay open
+	returnsAt     time.Time // when systemd has restarted HAProxy
+	reloading     bool      // the states of the backends are not known
+	socketLost    bool      // HAProxy does not list its backends
+	sideCheck     bool      // a check with the weight -5 fails
+	requiredCheck bool      // that check fails without a weight, although clients are served
 
 	portClosed         bool // HAProxy runs, but does not listen for clients
 	inMaintenance      bool // all its servers are in MAINT
@@ -204,6 +205,9 @@ func (m *machine) describeForDaemon() host.Machine {
 	}
 	if m.isBalancer() {
 		config.FloatingIPs, config.Provider = m.ips, p.newProvider()
+	}
+	if slices.Contains(m.keeping, m.member.Name) && !m.isPrevious {
+		config.Guard = guard{p}
 	}
 	if m.provider == aws {
 		config.MaxPerInstance, config.SelfTestProvesWrite = 1, true

@@ -24,6 +24,7 @@ var outageSites = []struct {
 	{"layer2, three ranked", threeRanked.withProvider(layer2)},
 	{"layer2, three equal", threeEqual.withProvider(layer2)},
 	{"layer2, two and a witness", rankedAndWitness.withProvider(layer2)},
+	{"layer2 with the key", keepingSite},
 }
 
 // holderEvent is a column of the table. The meaning is printed in the table's head.
@@ -45,10 +46,11 @@ var holderEvents = []holderEvent{
 
 // background is what has happened to a site before the event.
 type background struct {
-	name        string
-	isAboutDisk bool
-	layer2Limit time.Duration // With layer2, clients must wait for less than this, whatever the table says. 0 means no limit.
-	play        func(s *site)
+	name           string
+	isAboutDisk    bool
+	isAboutStaying bool          // No failover is possible, so only an address that stays serves the clients.
+	layer2Limit    time.Duration // With layer2, clients must wait for less than this, whatever the table says. 0 means no limit.
+	play           func(s *site)
 }
 
 // outageRow is a row of the table.
@@ -58,8 +60,12 @@ type outageRow struct {
 	background background
 }
 
-// isInGate reports whether the gate plays the row. With layer2, a move needs an election, so disks matter most there.
-func (r outageRow) isInGate() bool { return r.shape.provider == layer2 && r.background.isAboutDisk }
+// isInGate reports whether the gate plays the row. With layer2, a move needs an election, so disks matter most there. An address
+// that is to stay needs new claims there too.
+func (r outageRow) isInGate() bool {
+	hasKey := len(r.shape.keeping) > 0
+	return r.shape.provider == layer2 && (r.background.isAboutStaying || (r.background.isAboutDisk && !hasKey))
+}
 
 // exceedsLimit reports whether clients wait longer in o than they ever may in this row.
 func (r outageRow) exceedsLimit(o outage) bool {
@@ -100,6 +106,10 @@ var siteBackgrounds = []background{
 		s.advance(backgroundTime)
 		s.mustRequest(fsm.RequestResume, nil)
 	}},
+	{name: "nobody is eligible", isAboutStaying: true, play: func(s *site) {
+		s.failRequiredChecks()
+		s.advance(backgroundTime)
+	}},
 }
 
 // listMemberBackgrounds returns what may be wrong with the member that has this number in its name.
@@ -118,7 +128,9 @@ func listMemberBackgrounds(layout shape, number int) []background {
 	for i := range list {
 		list[i].isAboutDisk = true
 	}
-	list = append(list, onMember("is switched off", backgroundTime, (*machine).powerOff))
+	switchedOff := onMember("is switched off", backgroundTime, (*machine).powerOff)
+	switchedOff.isAboutStaying = len(layout.keeping) > 0
+	list = append(list, switchedOff)
 	for other := number + 1; other <= len(layout.priorities); other++ {
 		list = append(list, onMember(fmt.Sprint("is cut off from lb", other), backgroundTime, func(m *machine) { m.cutFrom(m.lb(other)) }))
 	}

@@ -20,6 +20,7 @@ const outageFileHead = `# What clients get within %.0f s of an event at the hold
 #
 # A row names the site, and what has happened there before the event. lb1 holds the address at first. lb2 is next, except among
 # equals, where lb3 is. A witness is lb3. A slow disk takes %v for an fsync, and a stalled disk stores nothing.
+# "The key" is keep_without_majority, on two balancers and a witness. If nobody is eligible, a check fails although clients are served.
 #
 # The event strikes whichever member holds the address by then:
 `

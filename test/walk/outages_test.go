@@ -141,7 +141,7 @@ func (s *site) canFailOver(status view.Status) bool {
 		hasMajority := s.pair || 2*len(heard) > len(s.priorities)
 		return hasMajority && leader.canWrite() && slices.ContainsFunc(heard, func(target *machine) bool {
 			member, _ := status.Member(target.member.Name)
-			return target.wouldServe() && member.Drain == nil && (s.provider != layer2 || target == leader)
+			return target.wouldServe() && !target.requiredCheck && member.Drain == nil && (s.provider != layer2 || target == leader)
 		})
 	}
 	return s.checkLocked(func() bool { return slices.ContainsFunc(voters, canMove) })

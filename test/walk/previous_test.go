@@ -31,7 +31,7 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 	}
 	t.Run("histories", func(t *testing.T) {
 		testutil.VerySlow(t)
-		for i, h := range slices.Concat(allHistories(), standbys) {
+		for i, h := range slices.Concat(allHistories(), standbys, stayingHistories, keepingHistories) {
 			t.Run(h.name, func(t *testing.T) {
 				t.Parallel()
 				compareReleases(t, h, fromEnvironment(t, "BUOY_SEED", 1)+uint64(i))

@@ -27,6 +27,7 @@ type safetyJudge struct {
 	unfitAt                   map[*machine]time.Time // when it last had a reason to lose an address
 	drainedUntil              map[*machine]time.Time
 	pausedAt                  time.Time // when the pause was acknowledged; zero if there may be none
+	mayBePaused               bool      // a pause was requested, and no resume has been acknowledged since
 	disturbedAt               time.Time // when an election, the network or an operator may last have moved an address
 	judgedMoves               int
 }
@@ -55,6 +56,7 @@ func (j *safetyJudge) drain(m *machine, length time.Duration, force bool) {
 }
 
 func (j *safetyJudge) pause() {
+	j.mayBePaused = true
 	if j.sendRequest(fsm.Request{Kind: fsm.RequestPause}) == nil && j.pausedAt.IsZero() {
 		j.pausedAt = time.Now()
 	}
@@ -62,7 +64,10 @@ func (j *safetyJudge) pause() {
 
 func (j *safetyJudge) resume() {
 	j.pausedAt = time.Time{}
-	_ = j.sendRequest(fsm.Request{Kind: fsm.RequestResume}) // Without an answer, the pause may or may not have ended.
+	if j.sendRequest(fsm.Request{Kind: fsm.RequestResume}) == nil { // Without an answer, the pause may or may not have ended.
+		j.watchWrites()
+		j.mayBePaused = false
+	}
 }
 
 // watchWrites notes the state of each machine, and judges the new writes.
@@ -100,7 +105,11 @@ func (j *safetyJudge) findBreach(m move) string {
 	switch {
 	case m.by == nil:
 		return ""
-	case hasLasted(j.pausedAt, ticket.Lifetime), hasLasted(j.isolatedSince[m.by], ticket.Lifetime): // An earlier ticket stays valid.
+	case hasLasted(j.isolatedSince[m.by], ticket.Lifetime): // An earlier ticket stays valid.
+		return "forbidden write"
+	case j.isClaimToStay(m):
+		return ""
+	case hasLasted(j.pausedAt, ticket.Lifetime):
 		return "forbidden write"
 	case hasLasted(j.unfitSince[m.to], newsTime):
 		return "forbidden target"
@@ -110,6 +119,24 @@ func (j *safetyJudge) findBreach(m move) string {
 		return "needless"
 	}
 	return ""
+}
+
+// isClaimToStay reports whether m is the claim with which the last holder on an own network gets its address back, where safety rule 3
+// lets the address stay. The caller has the lock.
+func (j *safetyJudge) isClaimToStay(m move) bool {
+	isDrained := j.drainedUntil[m.to].After(m.asked) && m.asked.Sub(j.unfitSince[m.to]) > newsTime
+	if j.provider != layer2 || m.from != m.to || m.by != m.to || isDrained {
+		return false
+	}
+	if !j.pausedAt.IsZero() {
+		return slices.ContainsFunc(j.cloud.moves, func(earlier move) bool {
+			return earlier.by == m.by && earlier.process == m.process && earlier.asked.Before(m.asked)
+		})
+	}
+	isOtherFit := func(other *machine) bool {
+		return other != m.to && other.isMember && m.by.canReach(other) && m.asked.Sub(j.unfitAt[other]) > newsTime
+	}
+	return j.mayBePaused || !slices.ContainsFunc(j.machines, isOtherFit)
 }
 
 // wasMovedByHand reports whether the holder that m replaces had got the address by hand. The caller has the lock.
@@ -204,5 +231,24 @@ func TestSimSafetyJudge(t *testing.T) {
 		j.pause()
 		s.advance(time.Second)
 		want("forbidden write", s.lb(2), s.lb(1))
+		want("forbidden write", s.lb(1), s.lb(1))
+	})
+	withSite(t, ownNetwork, func(s *site) {
+		j, holder := newSafetyJudge(s), s.lb(1)
+		want := func(breach string, process int) {
+			s.advance(10 * time.Second)
+			s.locked(func() {
+				if got := j.findBreach(move{ip: s.ips[0], from: holder, to: holder, by: holder, process: process, asked: time.Now()}); got != breach {
+					t.Errorf("a new claim of the holder: got %q, want %q", got, breach)
+				}
+			})
+		}
+		holder.setFaults(haproxyDies)
+		want("forbidden target", holder.process)
+		s.lb(2).setFaults(haproxyDies)
+		want("", holder.process)
+		j.pause()
+		want("", holder.process)
+		want("forbidden write", holder.process+1)
 	})
 }

@@ -15,19 +15,35 @@ type carriedAddress struct {
 	ip      netip.Addr
 }
 
+// carriedClaim is the claim through which a machine carries an address.
+type carriedClaim struct {
+	term   uint64
+	isKept bool // the term has ended: see guard
+}
+
 // carries reports whether ip is on the machine's interface. The caller has the lock.
 func (m *machine) carries(ip netip.Addr) bool {
 	_, carried := m.cloud.carried[carriedAddress{m, ip}]
 	return carried
 }
 
+// findOtherCarrier returns another machine that answers this one for ip, or nil. The caller has the lock.
+func (m *machine) findOtherCarrier(ip netip.Addr) (found *machine) {
+	for _, other := range m.machines {
+		if other != m && other.carries(ip) && other.isPlugged() && m.isPlugged() {
+			found = other
+		}
+	}
+	return found
+}
+
 // dropCarriedSoon lets the kernel remove the addresses that the daemon no longer renews. The caller has the lock.
 func (m *machine) dropCarriedSoon() {
-	for carried, term := range m.cloud.carried {
+	for carried, claim := range m.cloud.carried {
 		if carried.machine == m {
 			time.AfterFunc(time.Second, func() {
 				m.locked(func() {
-					if m.cloud.carried[carried] == term {
+					if m.cloud.carried[carried].term == claim.term {
 						delete(m.cloud.carried, carried)
 					}
 				})
@@ -48,13 +64,15 @@ func (s segment) Self(context.Context) (string, error) { return s.member.Instanc
 func (s segment) Holder(ctx context.Context, ip netip.Addr) (h assigner.Holding, err error) {
 	err = clock.Sleep(ctx, 150*time.Millisecond)
 	s.locked(func() {
-		if s.carries(ip) {
+		switch other := s.findOtherCarrier(ip); {
+		case other != nil:
+			h.Instance = other.member.Instance
+		case s.keeps(ip) && assigner.IsRoutine(ctx):
+			h = assigner.Holding{Instance: s.member.Instance, Vacant: true}
+		case s.carries(ip) && !s.keeps(ip):
 			h.Instance = s.member.Instance
-		}
-		for _, other := range s.machines {
-			if other != s.machine && other.carries(ip) && other.isPlugged() && s.isPlugged() {
-				h.Instance = other.member.Instance
-			}
+		default:
+			h.Vacant = assigner.IsRoutine(ctx)
 		}
 	})
 	return h, err
@@ -69,9 +87,10 @@ func (s segment) Claim(ctx context.Context, ip netip.Addr, _ string, check func(
 			return
 		}
 		if s.cloud.carried == nil {
-			s.cloud.carried = map[carriedAddress]uint64{}
+			s.cloud.carried = map[carriedAddress]carriedClaim{}
 		}
-		s.cloud.carried[carriedAddress{s.machine, ip}] = assigner.Epoch(ctx)
+		s.cloud.carried[carriedAddress{s.machine, ip}] = carriedClaim{term: assigner.Epoch(ctx)}
+		s.announce(ip)
 		s.recordMove(ip, s.machine, 0)
 	})
 	return "", nil
@@ -95,7 +114,7 @@ func (s segment) Hint(context.Context) (held []netip.Addr, _ error) {
 func (s segment) Release(ctx context.Context, ip netip.Addr) error {
 	s.locked(func() {
 		carried, term := carriedAddress{s.machine, ip}, assigner.Epoch(ctx)
-		if !s.isKilled() && (term == 0 || s.cloud.carried[carried] <= term) {
+		if !s.isKilled() && (term == 0 || s.cloud.carried[carried].term <= term) {
 			delete(s.cloud.carried, carried)
 		}
 	})

@@ -53,13 +53,15 @@ type shape struct {
 	listsShopPort bool
 	// previous names the machines that run the previous release.
 	previous []string
+	// keeping names the machines that have keep_without_majority.
+	keeping []string
 	// prepare, unless nil, changes the site before the first daemon starts.
 	prepare func(*site)
 }
 
 func (s shape) String() string {
-	return fmt.Sprintf("%v %s pair=%v addresses=%d spread=%v move=%v bridge=%v weighted=%v previous=%v heartbeat=%v", s.priorities,
-		cmp.Or(s.provider, "DigitalOcean"), s.pair, s.addresses, s.spread, s.moveTime, s.bridge, s.weighted, s.previous,
+	return fmt.Sprintf("%v %s pair=%v addresses=%d spread=%v move=%v bridge=%v weighted=%v previous=%v keeping=%v heartbeat=%v", s.priorities,
+		cmp.Or(s.provider, "DigitalOcean"), s.pair, s.addresses, s.spread, s.moveTime, s.bridge, s.weighted, s.previous, s.keeping,
 		cmp.Or(s.heartbeat, lanHeartbeat))
 }
 
@@ -76,6 +78,12 @@ var (
 // withProvider returns a copy of the shape that uses the given provider.
 func (s shape) withProvider(p provider) shape {
 	s.provider = p
+	return s
+}
+
+// withKeeping returns a copy of the shape in which the named machines have keep_without_majority.
+func (s shape) withKeeping(names ...string) shape {
+	s.keeping = names
 	return s
 }
 

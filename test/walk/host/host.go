@@ -14,6 +14,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/keep"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -53,6 +54,8 @@ type Machine struct {
 	Local               bool
 	MaxPerInstance      int
 	SelfTestProvesWrite bool
+	// Guard is nil unless the machine has keep_without_majority.
+	Guard keep.Guard
 
 	Disk *Disk
 	// AwaitWrite takes as long as one write to the disk.
