@@ -4,6 +4,7 @@ package systemd
 
 import (
 	"io"
+	"mime/quotedprintable"
 	"net"
 	"net/mail"
 	"regexp"
@@ -22,6 +23,7 @@ type inbox struct {
 	t        *testing.T
 	mu       sync.Mutex
 	subjects []string
+	texts    []string // the subject and the body of each mail, in one line
 }
 
 func startMailServer(t *testing.T) *inbox {
@@ -48,12 +50,20 @@ func (in *inbox) Data(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	body, err := io.ReadAll(m.Body)
+	body, err := io.ReadAll(quotedprintable.NewReader(m.Body))
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.t.Logf("mail: %s\n%s", m.Header.Get("Subject"), body)
 	in.subjects = append(in.subjects, strings.TrimPrefix(m.Header.Get("Subject"), "buoy web: "))
+	in.texts = append(in.texts, strings.Join(strings.Fields(m.Header.Get("Subject")+" "+string(body)), " "))
 	return err
+}
+
+// hasText reports whether a mail since the last call of clear has text.
+func (in *inbox) hasText(text string) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return slices.ContainsFunc(in.texts, func(mail string) bool { return strings.Contains(mail, text) })
 }
 
 // list returns the subjects of the mails since the last call of clear, sorted.
@@ -66,7 +76,7 @@ func (in *inbox) list() []string {
 func (in *inbox) clear() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.subjects = nil
+	in.subjects, in.texts = nil, nil
 }
 
 // alertCommands matches the commands in the advice on alerts that follow the line with the URL.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +19,9 @@ import (
 // ownNetwork is two balancers that keepalived looks after, and their application's server in another subnet.
 type ownNetwork struct {
 	*guide
-	ips []string // the floating IPs
+	ips   []string // the floating IPs
+	card  string   // the interface that carries them
+	keeps bool     // the operator's answer to the question about keep_without_majority
 }
 
 // ownNetworkConf is a keepalived.conf with the state, the priority and the blocks of addresses left open.
@@ -59,7 +62,7 @@ func prepareOwnNetwork(t *testing.T, addresses ...string) *ownNetwork {
 	newNetwork(t)
 	runOnHost(t, "sh", "-ec", `ip address add 10.115.0.1/24 dev vpc; ip address add fd00::1/64 dev vpc nodad
 		cd /proc/sys/net/ipv4; echo 1 >ip_forward; echo 0 | tee conf/all/send_redirects >conf/vpc/send_redirects`)
-	n := &ownNetwork{guide: readGuide(t)}
+	n := &ownNetwork{guide: readGuide(t), card: "eth1"}
 	var binds, blocks string
 	for i, address := range addresses {
 		ip, _, _ := strings.Cut(address, "/")
@@ -106,7 +109,11 @@ func (n *ownNetwork) configureNetwork(m *machine) {
 // setUp follows the first step of the guide, and returns what each terminal has shown.
 func (n *ownNetwork) setUp() (shown []string) {
 	n.t.Helper()
-	answers := []answer{{question: codeQuestion}, answerYes}
+	keepAnswer := answer{question: regexp.MustCompile(`without a majority\? \[y/N\]$`)}
+	if n.keeps {
+		keepAnswer.text = "y"
+	}
+	answers := []answer{{question: codeQuestion}, keepAnswer, answerYes}
 	n.walk("1. ", func(m *machine, script string) {
 		text := m.runInTerminal(script, answers...)
 		m.fits(text)
@@ -123,8 +130,15 @@ func (n *ownNetwork) setUp() (shown []string) {
 			}
 		}
 	}
+	for _, m := range n.machines[:2] {
+		if config := m.run("cat /etc/buoy/buoy.yaml"); strings.Contains(config, "keep_without_majority: true") != n.keeps {
+			n.t.Errorf("want keep_without_majority on %s: %v\n%s", m.name, n.keeps, config)
+		}
+	}
 	n.awaitWatched(n.machines[0])
-	if text := n.machines[0].runIgnoringStatus("buoy doctor; buoy status"); strings.Contains(text, "ip address del") || strings.Contains(text, "no machine") {
+	text := n.machines[0].runIgnoringStatus("buoy doctor; buoy status")
+	advisesHandOver := strings.Contains(text, "sudo buoy resume && sudo systemctl disable --now keepalived")
+	if strings.Contains(text, "ip address del") || strings.Contains(text, "no machine") || !advisesHandOver {
 		n.t.Errorf("on keepalived's master:\n%s", text)
 	}
 	return shown
@@ -168,7 +182,7 @@ func (n *ownNetwork) awaitOnlyHolder(holder *machine) {
 	holder.awaitStatus("all is well", func(v view.Status) bool { return hasNoFinding(v) && v.IsSettled() && v.Raft.Tolerates == 1 })
 }
 
-// awaitCarriedOnlyBy waits until holder has each address on eth1, and there is no other entry on any balancer.
+// awaitCarriedOnlyBy waits until holder has each address on its card, and there is no other entry on any balancer.
 func (n *ownNetwork) awaitCarriedOnlyBy(holder *machine) {
 	n.t.Helper()
 	for _, ip := range n.ips {
@@ -177,7 +191,7 @@ func (n *ownNetwork) awaitCarriedOnlyBy(holder *machine) {
 			for _, m := range n.machines[:2] {
 				entries += m.run("ip -oneline address show to " + ip + " | while read index name rest; do echo " + m.name + " $name; done")
 			}
-			if entries != holder.name+" eth1\n" {
+			if entries != holder.name+" "+n.card+"\n" {
 				return fmt.Errorf("it is on: %q", entries)
 			}
 			return nil

@@ -27,6 +27,12 @@ func TestMigrationOnOwnNetworkWithoutAPrefix(t *testing.T) {
 	prepareOwnNetwork(t, "10.114.0.100").playMigration()
 }
 
+func TestMigrationOnOwnNetworkWithKeeping(t *testing.T) {
+	n := prepareOwnNetwork(t, "10.114.0.100/20", "fd00::100/64")
+	n.keeps = true
+	n.playMigration()
+}
+
 func TestMigrationOnOwnNetworkWithIPv6(t *testing.T) {
 	prepareOwnNetwork(t, "10.114.0.100/20", "fd00::100/64").playMigration()
 }
