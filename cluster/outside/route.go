@@ -34,8 +34,8 @@ type routeHistory struct {
 	sender netip.Addr
 	// held is true if this member held the floating IP at the latest route lookup.
 	held bool
-	// bypassed is the route that replies left when a routing rule for their source address took effect. If they return to it, the
-	// rule has been lost. Its interface is then not known to work, although it is accepted for other source addresses.
+	// bypassed is the route that replies left when a routing rule for the floating IP took effect, on an own network. If they return
+	// to it, the rule has been lost. Its interface is then not known to work, although it is accepted for other source addresses.
 	bypassed sourceRoute
 	// hasBypassedFailed is true if replies have been dropped on that route. Only a holder can see the rule, so this is remembered
 	// for the next time that this member gets the floating IP.
@@ -70,7 +70,8 @@ func (w *Watcher) detectWrongRoute(ip netip.Addr, history *routeHistory, sender 
 	isExpected := history.link == "" || sender != history.sender || programMayAddRoute
 	if link != history.link && isExpected {
 		history.acceptLink(link)
-		if sender.IsValid() {
+		// With other providers, a standby has the source address too, and no client would ever clear its fault.
+		if sender.IsValid() && w.carrying == CarriedByBuoy {
 			history.bypassed, history.hasBypassedFailed = sourceRoute{sender, history.link}, false
 		}
 	}

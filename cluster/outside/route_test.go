@@ -134,3 +134,18 @@ func TestLostRoutingRule(t *testing.T) {
 		}
 	}
 }
+
+// TestStandbyWithoutTheHoldersRule has a program that removes the rule some seconds before the address leaves.
+func TestStandbyWithoutTheHoldersRule(t *testing.T) {
+	s := newRuleSite(Settings{})
+	s.watcher.carrying = CarriedByProgram
+	s.play("lb2", 60, false)
+	s.play("lb1", 1, false)
+	s.kernel.ruleLink = "eth1"
+	s.play("lb1", 60, true)
+	s.kernel.ruleLink = ""
+	s.play("lb1", 4, false)
+	if s.play("lb2", 60, false) {
+		t.Error("the standby blames its route")
+	}
+}
