@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -15,9 +16,11 @@ import (
 )
 
 const (
-	// guardInterval is the time between two rounds of the guard's probes. Each round has one broadcast, however many addresses are
-	// kept, because some switches shut a port at 15 broadcasts a second.
+	// guardInterval is the time between two rounds of the guard's probes. Each round probes the routers, without a broadcast.
 	guardInterval = 250 * time.Millisecond
+	// roundsPerBroadcast is how often the guard asks who has one of the addresses, however many it keeps. Some switches shut a port at
+	// 15 broadcasts a second, and the kernel adds its own for each member that is away.
+	roundsPerBroadcast = 2
 	// maxUnanswered is after how many unanswered probes in a row a router counts as lost. The guard counts probes and not time, so
 	// that a short pause of this machine does not speak against the router.
 	maxUnanswered = 4
@@ -29,21 +32,22 @@ type guard struct {
 	watching sync.Mutex // held by the one call of Keep that sends probes
 
 	mu      sync.Mutex
-	routers map[netip.Addr]router // by the floating IP that depends on it; a router that has not answered CanKeep is missing
+	routers map[netip.Addr]router // by the floating IP that depends on it; the last one that has answered CanKeep
 }
 
 // Guard returns what lets this machine keep its addresses without a majority. Call it only once.
-func (p *Provider) Guard() keep.Guard { return &guard{provider: p} }
+func (p *Provider) Guard() keep.Guard { return &guard{provider: p, routers: map[netip.Addr]router{}} }
 
 // CanKeep implements keep.Guard.
 func (g *guard) CanKeep(ctx context.Context, ips ...netip.Addr) bool {
-	if len(g.listKept()) == 0 { // Otherwise Keep is probing the routers, and there must be no further broadcasts.
-		found := g.provider.link.findRouters(ctx, ips)
-		g.mu.Lock()
-		g.routers = found
-		g.mu.Unlock()
+	if len(g.listKept()) > 0 { // Keep is probing the routers, and there must be no further broadcasts.
+		return !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !g.routerOf(ip).ip.IsValid() })
 	}
-	return !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !g.routerOf(ip).ip.IsValid() })
+	found := g.provider.link.findRouters(ctx, ips)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	maps.Copy(g.routers, found) // A router that has missed these probes may still answer those of Keep.
+	return len(found) == len(ips)
 }
 
 // routerOf returns the router on which ip depends, or the zero router.
@@ -97,7 +101,7 @@ func (g *guard) beginKeeping(term uint64) {
 	}
 }
 
-// watch sends probes and handles the answers, until no address is kept or ctx ends. It fails if it cannot listen.
+// watch sends probes and handles the answers, until no address is kept or ctx ends. It fails if it cannot listen, as without a carrier.
 func (g *guard) watch(ctx context.Context) error {
 	attrs, err := g.provider.link.readUsableAttrs()
 	if err != nil {
@@ -131,8 +135,13 @@ func (g *guard) watch(ctx context.Context) error {
 			if len(kept) == 0 {
 				return nil
 			}
+			if _, err := g.provider.link.readUsableAttrs(); err != nil {
+				return err
+			}
 			g.probeRouters(kept, unanswered)
-			g.askWhoHas(kept[round%len(kept)])
+			if round%roundsPerBroadcast == 0 { // Listening alone would miss a holder whose announcements were lost.
+				g.provider.link.sendProbe(kept[round/roundsPerBroadcast%len(kept)], nil)
+			}
 			round++
 			nextRound = time.After(guardInterval)
 		}
@@ -185,16 +194,8 @@ func (g *guard) probeRouters(kept []netip.Addr, unanswered map[netip.Addr]int) {
 		}
 	}
 	for _, r := range toProbe {
-		_ = g.provider.link.sendProbe(r.ip, r.mac) // A probe that cannot be sent stays unanswered.
+		g.provider.link.sendProbe(r.ip, r.mac)
 		unanswered[r.ip]++
-	}
-}
-
-// askWhoHas sends a probe for ip, because listening alone would miss a holder whose announcements were lost. It gives ip up if the
-// interface cannot send, as without a carrier.
-func (g *guard) askWhoHas(ip netip.Addr) {
-	if err := g.provider.link.sendProbe(ip, nil); err != nil {
-		g.giveUp(ip, err)
 	}
 }
 

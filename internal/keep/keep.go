@@ -10,7 +10,7 @@ import (
 // if its Claimer is a Guard. All methods are safe for concurrent use.
 type Guard interface {
 	// CanKeep reports whether a router answers for each of ips. It may take a few tenths of a second. Keep keeps only the addresses
-	// for which the last call has found a router.
+	// for which a call has found a router.
 	CanKeep(ctx context.Context, ips ...netip.Addr) bool
 	// Keep leaves the addresses that were claimed in term or earlier on this machine, but no longer announces them. It removes an
 	// address when another machine has it, or the router no longer answers. It returns when each address has been removed,
