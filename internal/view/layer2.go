@@ -91,6 +91,9 @@ func (s Status) wouldRestartDropAddress() bool {
 	if s.Paused != nil && (ip.Holder != leader.ID || ip.VerifiedAt == nil || ip.HeldByKeepalived) {
 		return false // buoy does not have the address.
 	}
+	if holder, _ := s.Member(ip.Holder); holder.KeepsAddresses && ip.VerifiedAt != nil {
+		return false // This leader has found the address at another member, which keeps it.
+	}
 	return leader.State != StateWitness && !leader.KeepsAddresses
 }
 
@@ -100,7 +103,13 @@ func (s Status) describeRiskOfRestart() string {
 	if len(s.listMissingVoters()) > 1 {
 		who = "one of the missing members"
 	}
-	return "Until " + who + " is back, a restart of any other member leaves the address on no machine"
+	risk := "Until " + who + " is back, a restart of any other member leaves the address on no machine"
+	if s.Next != nil && s.Paused == nil {
+		if next, _ := s.Member(s.Next.ID); next.KeepsAddresses {
+			risk += fmt.Sprintf(", except a restart of %s, which first hands it to %s", s.Raft.Leader, next.ID)
+		}
+	}
+	return risk
 }
 
 // handOverManual describes how to hand the address over from keepalived.

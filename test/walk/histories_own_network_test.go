@@ -147,6 +147,9 @@ var keepingHistories = []history{
 		s.lb(3).powerOff()
 		s.advance(settle)
 		s.wantRestartWarning(true)
+		if text := s.describe(); !strings.Contains(text, "except a restart of lb1") {
+			s.failf("lb2 would keep the address, but: %s", text)
+		}
 		s.lb(2).stopDaemon(false)
 		s.wantHolder(nil, 2*time.Second)
 		s.lb(2).startDaemon()
@@ -155,6 +158,13 @@ var keepingHistories = []history{
 		s.advance(settle)
 		s.wantRestartWarning(false)
 		s.wantServedThroughout(func() { s.lb(1).restartDaemon(20 * time.Second) })
+	}},
+	{"the warning about a restart knows of an isolated holder that keeps the address", onShapes(ownNetwork.withKeeping("lb1")), func(s *site) {
+		s.failRequiredChecks()
+		s.lb(1).setFaults(losesPrivateNetwork)
+		s.advance(settle)
+		s.wantServed(0)
+		s.wantRestartWarning(false)
 	}},
 	{"the warning about a restart is true", listSitesWithOneAway(), func(s *site) {
 		s.lb(len(s.priorities)).powerOff()
