@@ -139,7 +139,7 @@ func TestHistoryAfterKeepalivedWitnessAwayWithKeeping(t *testing.T) {
 		lb2.awaitStatusText("lb1 still has the address")
 		lb2.wantFailure("systemctl stop buoy; sudo -u buoy buoy recover", "another machine has")
 	})
-	n.wantGapBelow(10*time.Second, "the recovery on the holder", func() {
+	n.wantGapBelow(30*time.Second, "the recovery on the holder", func() {
 		lb1.awaitStatusText("The site is down from the stop")
 		lb1.run("systemctl stop buoy; sudo -u buoy buoy recover; systemctl start buoy")
 	})

@@ -50,6 +50,9 @@ func drawChaosShape(seed uint64, random *rand.Rand) shape {
 	if seed%5 == 4 && !s.spread {
 		s.provider = layer2
 	}
+	if seed%10 == 4 && s.provider == layer2 {
+		s.keeping = []string{"lb1", "lb2", "lb4"} // lb3 lacks the key.
+	}
 	return s
 }
 

@@ -43,6 +43,11 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 		s.previous = []string{"lb2", "lb3"}
 		withSite(t, s, outwaitLongTicket)
 	})
+	t.Run("keep_without_majority", func(t *testing.T) {
+		s := ownNetwork.withKeeping("lb1")
+		s.previous = []string{"lb2", "lb3"}
+		withSite(t, s, keepBesideThePreviousRelease)
+	})
 	t.Run("walk", func(t *testing.T) {
 		forSeeds(t, 7, func(t *testing.T, seed uint64, random *rand.Rand) {
 			s := drawShape(seed, random)
@@ -50,6 +55,18 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 			withSite(t, s, func(s *site) { newWalk(s, random).run() })
 		})
 	})
+}
+
+// keepBesideThePreviousRelease wants lb1 to keep the address without the others, and to yield to a leader that knows nothing of that.
+func keepBesideThePreviousRelease(s *site) {
+	s.onStep = s.wantOneCarrier
+	s.lb(3).powerOff()
+	s.wantServedThroughout(func() { s.lb(2).restartDaemon(20 * time.Second) })
+	s.lb(3).startDaemon()
+	s.advance(time.Minute)
+	s.lb(1).setFaults(losesPrivateNetwork)
+	s.wantHolder(s.lb(2), 3*time.Second)
+	s.advance(10 * time.Second)
 }
 
 // drawMix returns some, but not all, of the founders of s.
