@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -31,23 +30,31 @@ type guard struct {
 	provider *Provider
 	watching sync.Mutex // held by the one call of Keep that sends probes
 
-	mu      sync.Mutex
-	routers map[netip.Addr]router // by the floating IP that depends on it; the last one that has answered CanKeep
+	mu            sync.Mutex
+	routers       map[netip.Addr]router // by the floating IP that depends on it; nil unless each address has one
+	hasJustFailed bool                  // the last call of CanKeep has not found a router for each address
 }
 
 // Guard returns what lets this machine keep its addresses without a majority. Call it only once.
-func (p *Provider) Guard() keep.Guard { return &guard{provider: p, routers: map[netip.Addr]router{}} }
+func (p *Provider) Guard() keep.Guard { return &guard{provider: p} }
 
 // CanKeep implements keep.Guard.
 func (g *guard) CanKeep(ctx context.Context, ips ...netip.Addr) bool {
-	if len(g.listKept()) > 0 { // Keep is probing the routers, and there must be no further broadcasts.
-		return !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !g.routerOf(ip).ip.IsValid() })
+	if len(g.listKept()) > 0 {
+		return true // Keep is probing the routers, and there must be no further broadcasts.
 	}
 	found := g.provider.link.findRouters(ctx, ips)
+	isComplete := len(found) == len(ips)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	maps.Copy(g.routers, found) // A router that has missed these probes may still answer those of Keep.
-	return len(found) == len(ips)
+	switch {
+	case isComplete:
+		g.routers = found
+	case g.hasJustFailed: // A busy router may miss one test, and still answer the probes of Keep.
+		g.routers = nil
+	}
+	g.hasJustFailed = !isComplete
+	return g.routers != nil
 }
 
 // routerOf returns the router on which ip depends, or the zero router.
@@ -139,8 +146,8 @@ func (g *guard) watch(ctx context.Context) error {
 				return err
 			}
 			g.probeRouters(kept, unanswered)
-			if round%roundsPerBroadcast == 0 { // Listening alone would miss a holder whose announcements were lost.
-				g.provider.link.sendProbe(kept[round/roundsPerBroadcast%len(kept)], nil)
+			if round%roundsPerBroadcast == 0 {
+				g.askWhoHas(kept[round/roundsPerBroadcast%len(kept)])
 			}
 			round++
 			nextRound = time.After(guardInterval)
@@ -186,7 +193,7 @@ func (g *guard) probeRouters(kept []netip.Addr, unanswered map[netip.Addr]int) {
 	for _, ip := range kept {
 		switch r := g.routerOf(ip); {
 		case !r.ip.IsValid():
-			g.giveUp(ip, errors.New("no router has answered on the interface"))
+			g.giveUp(ip, errors.New("no router has answered the last tests"))
 		case unanswered[r.ip] >= maxUnanswered:
 			g.giveUp(ip, fmt.Errorf("the router %s no longer answers", r.ip))
 		default:
@@ -194,8 +201,16 @@ func (g *guard) probeRouters(kept []netip.Addr, unanswered map[netip.Addr]int) {
 		}
 	}
 	for _, r := range toProbe {
-		g.provider.link.sendProbe(r.ip, r.mac)
+		_ = g.provider.link.sendProbe(r.ip, r.mac) // A probe that cannot be sent stays unanswered.
 		unanswered[r.ip]++
+	}
+}
+
+// askWhoHas sends a probe for ip, because listening alone would miss a holder whose announcements were lost. If it cannot, it gives
+// ip up.
+func (g *guard) askWhoHas(ip netip.Addr) {
+	if err := g.provider.link.sendProbe(ip, nil); err != nil {
+		g.giveUp(ip, err)
 	}
 }
 

@@ -247,3 +247,33 @@ func listenForAllFrames(index int, ip netip.Addr) (*os.File, error) {
 	}
 	return os.NewFile(uintptr(fd), "packet socket"), unix.Bind(fd, socketAddress(index, ip))
 }
+
+// TestGuardKeepsOnlyWhatCanKeepPromises has two addresses, and the router of one falls silent.
+func TestGuardKeepsOnlyWhatCanKeepPromises(t *testing.T) {
+	testutil.Slow(t)
+	s := newKeepingSite(t, router4, router6)
+	if !s.guard.CanKeep(t.Context(), ip4, ip6) {
+		t.Fatal("no router answers")
+	}
+	s.router.del(t, router6)
+	if !s.guard.CanKeep(t.Context(), ip4, ip6) {
+		t.Error("one failed test has turned keeping off")
+	}
+	if s.claimAndKeep(t, ip4, ip6) {
+		t.Fatal("two failed tests have not")
+	}
+	s.awaitEndOfKeep(t)
+	if s.lb1.has(t, ip4) || s.lb1.has(t, ip6) {
+		t.Error("an address is kept")
+	}
+}
+
+func TestGuardYieldsIfItCannotAsk(t *testing.T) {
+	testutil.Slow(t)
+	s := newKeepingSite(t, router4)
+	s.claimAndKeep(t, ip6)
+	_, linkLocal, err := s.provider.link.findProbeSource(ip6)
+	must(t, err)
+	s.lb1.del(t, linkLocal)
+	s.awaitEndOfKeep(t)
+}

@@ -9,8 +9,8 @@ import (
 // Guard lets a machine keep its addresses after its term as leader, and makes it yield to any other machine. A node keeps addresses
 // if its Claimer is a Guard. All methods are safe for concurrent use.
 type Guard interface {
-	// CanKeep reports whether a router answers for each of ips. It may take a few tenths of a second. Keep keeps only the addresses
-	// for which a call has found a router.
+	// CanKeep reports whether a router answers for each of ips. It may take a few tenths of a second, and may overlook a single
+	// failure. Keep keeps nothing unless the last call has returned true.
 	CanKeep(ctx context.Context, ips ...netip.Addr) bool
 	// Keep leaves the addresses that were claimed in term or earlier on this machine, but no longer announces them. It removes an
 	// address when another machine has it, or the router no longer answers. It returns when each address has been removed,
