@@ -50,6 +50,7 @@ type Address struct {
 	// Succession is missing without a leader.
 	Succession *Succession `json:"succession,omitempty"`
 	// Kept says that Holder is known to have the address on an own network, although the node that answers has no leader.
+	// The holder has kept it with keep_without_majority, or keepalived has put it there.
 	Kept bool `json:"kept,omitempty"`
 	// CutOff says why clients do not reach the holder; it is empty if they do, as far as is known.
 	CutOff string `json:"cut_off,omitempty"`

@@ -29,6 +29,7 @@ func (s Status) clientsFinding(ip Address, holder Member) (Finding, bool) {
 		f = s.findCauseOfFault(holder).withCode(HolderDown)
 		// If HAProxy runs, then one of the operator's own checks has failed, and buoy does not know what that means for clients.
 		f.IsUncertain = holder.State != StateUnreachable && holder.Report.Service != nil && !v.Dead && holder.Report.WorstCheck().Cause == ""
+		f.IsUncertain = f.IsUncertain || (holder.State == StateUnreachable && ip.isKeptAt(holder))
 	case holder.Report.Certificate() == fsm.CertificateExpired && warnsOfCertificate: // The warning names a certificate.
 		f = certificate.AddSentence("No valid certificate is left there, so clients fail unless a CDN accepts the expired one")
 		f.Health, f.IsUncertain, f.Topic = HealthDegraded, true, TopicServers

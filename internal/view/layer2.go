@@ -11,17 +11,17 @@ import (
 
 // mayLackAddress reports whether this node, which has no leader, is on an own network and knows of no machine that has an address.
 func (s Status) mayLackAddress() bool {
-	return s.OnOwnNetwork() && (len(s.Addresses) == 0 || len(s.listDroppedAddresses()) > 0)
+	return s.OnOwnNetwork() && (len(s.Addresses) == 0 || len(s.listUnkeptAddresses()) > 0)
 }
 
-// listDroppedAddresses returns the addresses that no machine is known to keep.
-func (s Status) listDroppedAddresses() (dropped []string) {
+// listUnkeptAddresses returns the addresses that no machine is known to have.
+func (s Status) listUnkeptAddresses() (unkept []string) {
 	for _, ip := range s.Addresses {
 		if !ip.Kept {
-			dropped = append(dropped, ip.IP.String())
+			unkept = append(unkept, ip.IP.String())
 		}
 	}
-	return dropped
+	return unkept
 }
 
 // KnowsOnlyLastHolder reports whether the holder of ip may have dropped it for lack of a leader. It needs only what is sent as JSON.
@@ -36,20 +36,17 @@ func (s Status) KnowsOnlyLastHolder(ip Address) bool {
 // MayBeKeptElsewhere reports whether it is worth asking the segment who has the addresses: another member may keep them, and this node
 // keeps none.
 func (s Status) MayBeKeptElsewhere() bool {
-	keepsNone := len(s.listDroppedAddresses()) == len(s.Addresses)
+	keepsNone := len(s.listUnkeptAddresses()) == len(s.Addresses)
 	return keepsNone && slices.ContainsFunc(s.Members, func(m Member) bool { return m.KeepsAddresses && m.ID != s.Self })
 }
 
-// describeDroppedAddresses returns what this node knows about the addresses that no machine is known to keep.
-func (s Status) describeDroppedAddresses() string {
+// describeUnkeptAddresses returns what this node knows about the addresses that no machine is known to keep.
+func (s Status) describeUnkeptAddresses() string {
 	which := "the address"
-	if dropped := s.listDroppedAddresses(); len(dropped) < len(s.Addresses) {
-		which = joinNames(dropped, "or")
+	if unkept := s.listUnkeptAddresses(); len(unkept) < len(s.Addresses) {
+		which = joinNames(unkept, "or")
 	}
-	mayKeep := func(m Member) bool {
-		isAnsweringHolder := m.State != StateUnreachable && s.Holds(m)
-		return m.KeepsAddresses && m.ID != s.Self && (isAnsweringHolder || m.Silence != "")
-	}
+	mayKeep := func(m Member) bool { return m.KeepsAddresses && m.Silence != "" } // Its daemon may be running.
 	// During a pause, keepalived or an operator may have added the address somewhere.
 	if s.MayOthersHaveLeader() || slices.ContainsFunc(s.Members, mayKeep) || s.Paused != nil {
 		return fmt.Sprintf("%s does not have %s, and cannot tell whether one of the others has it", s.Self, which)
@@ -59,22 +56,47 @@ func (s Status) describeDroppedAddresses() string {
 
 // describeKeptAddresses returns which member has the addresses, all of which are kept.
 func (s Status) describeKeptAddresses() string {
-	if keeper, isKept := s.findKeepingMember(); isKept {
-		return keeper.ID + " keeps the address, but would lose it if buoy restarted there"
+	if holder, isKept := s.findKeepingMember(); isKept && s.Paused == nil { // During a pause, the address may be keepalived's.
+		return holder.ID + " keeps the address, but would lose it if buoy restarted there"
 	}
 	return s.Addresses[0].Holder + " still has the address"
 }
 
-// findKeepingMember returns a member that answers this node, and has an address only as long as its daemon runs. During a pause it
-// finds none, because the address may be keepalived's.
+// describePriceOfRecovery returns the sentence, after a full stop, on what the stop before `buoy recover` does to a kept address. It
+// is "" if the stop does no harm.
+func (s Status) describePriceOfRecovery() string {
+	switch _, isKept := s.findKeepingMember(); {
+	case !isKept:
+		return ""
+	case s.Paused != nil:
+		return ". Unless keepalived has the address, the site is down from the stop until you end the pause"
+	}
+	return ". The site is down from the stop until buoy runs again"
+}
+
+// findKeepingMember returns a member with keep_without_majority that has an address, and answers this node.
 func (s Status) findKeepingMember() (Member, bool) {
 	for _, ip := range s.Addresses {
-		if holder, _ := s.Member(ip.Holder); ip.Kept && holder.KeepsAddresses && holder.State != StateUnreachable && s.Paused == nil {
+		if holder, _ := s.Member(ip.Holder); ip.Kept && holder.KeepsAddresses && holder.State != StateUnreachable {
 			return holder, true
 		}
 	}
 	return Member{}, false
 }
+
+// ListOwnKeptAddresses returns the addresses that the node of s keeps, for another node's AddLostHolders. It needs only what is sent
+// as JSON.
+func (s Status) ListOwnKeptAddresses() (kept []LostHolder) {
+	for _, ip := range s.Addresses {
+		if ip.Kept && ip.Holder == s.Self {
+			kept = append(kept, LostHolder{IP: ip.IP, Member: s.Self})
+		}
+	}
+	return kept
+}
+
+// isKeptAt reports whether the leader has found ip at holder, and holder keeps it even if it has no contact with the leader.
+func (ip Address) isKeptAt(holder Member) bool { return holder.KeepsAddresses && ip.VerifiedAt != nil }
 
 // wouldRestartDropAddress reports whether this leader would lose its majority if another member restarted, and the address with it.
 func (s Status) wouldRestartDropAddress() bool {
@@ -86,15 +108,19 @@ func (s Status) wouldRestartDropAddress() bool {
 	if s.Raft.Voters > 3 && (s.Raft.Voters%2 == 0 || hasStoppedVoter) {
 		return false
 	}
-	leader, _ := s.Own() // The leader has the address, or is about to claim it.
+	leader, _ := s.Own()
 	ip := s.Addresses[0]
-	if s.Paused != nil && (ip.Holder != leader.ID || ip.VerifiedAt == nil || ip.HeldByKeepalived) {
-		return false // buoy does not have the address.
+	holder, _ := s.Member(ip.Holder)
+	switch {
+	case leader.KeepsAddresses, ip.isKeptAt(holder):
+		return false
+	case s.Paused != nil:
+		return holder.ID == leader.ID && ip.VerifiedAt != nil && !ip.HeldByKeepalived // Otherwise buoy does not have the address.
+	case holder.ID == leader.ID:
+		return true
 	}
-	if holder, _ := s.Member(ip.Holder); holder.KeepsAddresses && ip.VerifiedAt != nil {
-		return false // This leader has found the address at another member, which keeps it.
-	}
-	return leader.State != StateWitness && !leader.KeepsAddresses
+	// The alert is written before a failover has ended. But if no member can claim the address, it is on no machine already.
+	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible })
 }
 
 // describeRiskOfRestart returns the sentence for wouldRestartDropAddress.

@@ -150,7 +150,7 @@ var adviceSeeLog = remedy.Advise("read the log: %s", commandLog)
 func (s Status) addLeaderlessOutlook(f Finding) Finding {
 	switch {
 	case s.mayLackAddress():
-		return f.AddSentence("%s", s.describeDroppedAddresses()).withHealth(HealthDegraded)
+		return f.AddSentence("%s", s.describeUnkeptAddresses()).withHealth(HealthDegraded)
 	case s.OnOwnNetwork():
 		f = f.AddSentence("%s", s.describeKeptAddresses())
 	case s.isOwnHoldUnconfirmed():

@@ -165,6 +165,15 @@ var keepingHistories = []history{
 		s.advance(settle)
 		s.wantServed(0)
 		s.wantRestartWarning(false)
+		if verdict := s.status().Verdict(); !strings.Contains(verdict, "may not") {
+			s.failf("the leader cannot know whether lb1 serves, but says: %s", verdict)
+		}
+	}},
+	{"the warning about a restart is left out if no machine has the address", onShapes(ownNetwork), func(s *site) {
+		s.lb(2).setFaults(haproxyDies)
+		s.lb(1).powerOff()
+		s.advance(settle)
+		s.wantRestartWarning(false)
 	}},
 	{"the warning about a restart is true", listSitesWithOneAway(), func(s *site) {
 		s.lb(len(s.priorities)).powerOff()

@@ -41,9 +41,12 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 			}
 		})
 	}
-	a.queryMembers(ctx, own)
+	kept := a.queryMembers(ctx, own)
 	endQueries()
 	search.Wait()
+	if len(holders) == 0 { // A witness cannot ask the segment.
+		holders = kept
+	}
 	if latest := a.node.Status(); latest.LeaderID == "" { // The queries can take so long that an election has become overdue.
 		own.Raft.LastContactMS = latest.Raft.LastContactMS
 	}
@@ -96,8 +99,8 @@ func (a nodeAPI) addOwnHint(holders []view.LostHolder) []view.LostHolder {
 
 // queryMembers completes own, the status of a node that knows no leader. It replaces the entry of each other member with
 // what that member reports about itself, or notes why the member does not answer. If the other members have a leader, it
-// sets own.Others to the view of that leader or of a follower.
-func (a nodeAPI) queryMembers(ctx context.Context, own *view.Status) {
+// sets own.Others to the view of that leader or of a follower. It returns the addresses that the others keep without a majority.
+func (a nodeAPI) queryMembers(ctx context.Context, own *view.Status) (kept []view.LostHolder) {
 	var all sync.WaitGroup
 	views := make([]view.Status, len(own.Members))
 	for i, m := range own.Members {
@@ -121,7 +124,9 @@ func (a nodeAPI) queryMembers(ctx context.Context, own *view.Status) {
 		if known && (own.Others == nil || leader.Self) {
 			own.Others = &theirs
 		}
+		kept = append(kept, theirs.ListOwnKeptAddresses()...)
 	}
+	return kept
 }
 
 // describeNoAnswer returns why a member has not answered. It returns "" if the member has answered, or if
