@@ -26,9 +26,10 @@ type safetyJudge struct {
 	unfitSince, isolatedSince map[*machine]time.Time
 	unfitAt                   map[*machine]time.Time // when it last had a reason to lose an address
 	drainedUntil              map[*machine]time.Time
-	pausedAt                  time.Time // when the pause was acknowledged; zero if there may be none
-	mayBePaused               bool      // a pause was requested, and no resume has been acknowledged since
-	disturbedAt               time.Time // when an election, the network or an operator may last have moved an address
+	mayBeDrainedUntil         map[*machine]time.Time // as drainedUntil, but with the requests that got no answer
+	pausedAt                  time.Time              // when the pause was acknowledged; zero if there may be none
+	mayBePaused               bool                   // a pause was requested, and no resume has been acknowledged since
+	disturbedAt               time.Time              // when an election, the network or an operator may last have moved an address
 	judgedMoves               int
 }
 
@@ -38,7 +39,7 @@ const newsTime = time.Second + ticket.Lifetime
 func newSafetyJudge(s *site) *safetyJudge {
 	j := &safetyJudge{
 		site: s, judgedMoves: len(s.cloud.moves), unfitSince: map[*machine]time.Time{}, isolatedSince: map[*machine]time.Time{},
-		unfitAt: map[*machine]time.Time{}, drainedUntil: map[*machine]time.Time{},
+		unfitAt: map[*machine]time.Time{}, drainedUntil: map[*machine]time.Time{}, mayBeDrainedUntil: map[*machine]time.Time{},
 	}
 	s.onStep = j.watchWrites
 	return j
@@ -51,6 +52,9 @@ func (j *safetyJudge) drain(m *machine, length time.Duration, force bool) {
 	j.watchWrites()
 	if j.sendRequest(fsm.Request{Kind: fsm.RequestDrain, Member: m.member.Name, For: length, Force: force}) == nil {
 		j.drainedUntil[m] = began.Add(length)
+	}
+	if end := time.Now().Add(length); end.After(j.mayBeDrainedUntil[m]) {
+		j.mayBeDrainedUntil[m] = end
 	}
 	j.disturbedAt = time.Now()
 }
@@ -134,7 +138,8 @@ func (j *safetyJudge) isClaimToStay(m move) bool {
 		})
 	}
 	isOtherFit := func(other *machine) bool {
-		return other != m.to && other.isMember && m.by.canReach(other) && m.asked.Sub(j.unfitAt[other]) > newsTime
+		isLongFit := m.asked.Sub(j.unfitAt[other]) > newsTime && m.asked.Sub(j.mayBeDrainedUntil[other]) > newsTime
+		return other != m.to && other.isMember && m.by.canReach(other) && isLongFit
 	}
 	return j.mayBePaused || !slices.ContainsFunc(j.machines, isOtherFit)
 }
