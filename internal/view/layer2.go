@@ -119,8 +119,12 @@ func (s Status) wouldRestartDropAddress() bool {
 	case holder.ID == leader.ID:
 		return true
 	}
-	// The alert is written before a failover has ended. But if no member can claim the address, it is on no machine already.
-	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible })
+	// The alert is written before a failover has ended, so the member that is about to claim the address counts.
+	if slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible }) {
+		return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible && !m.KeepsAddresses })
+	}
+	claimsAgain := holder.ID != "" && holder.State != StateUnreachable && holder.Drain == nil
+	return claimsAgain && !holder.KeepsAddresses // Otherwise the address is on no machine already.
 }
 
 // describeRiskOfRestart returns the sentence for wouldRestartDropAddress.
@@ -130,7 +134,7 @@ func (s Status) describeRiskOfRestart() string {
 		who = "one of the missing members"
 	}
 	risk := "Until " + who + " is back, a restart of any other member leaves the address on no machine"
-	if s.Next != nil && s.Paused == nil {
+	if s.Next != nil && s.Paused == nil && s.Addresses[0].Holder == s.Raft.Leader {
 		if next, _ := s.Member(s.Next.ID); next.KeepsAddresses {
 			risk += fmt.Sprintf(", except a restart of %s, which first hands it to %s", s.Raft.Leader, next.ID)
 		}

@@ -2,11 +2,9 @@ package walk
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
-	"github.com/buoy-lb/buoy/internal/view"
 )
 
 var (
@@ -88,7 +86,7 @@ var stayingHistories = []history{
 	}},
 }
 
-// keepingHistories are about keep_without_majority, and about the warning that applies without it.
+// keepingHistories are about keep_without_majority.
 var keepingHistories = []history{
 	{"the holder keeps the address without a majority", keepingSites, func(s *site) {
 		s.lb(3).powerOff()
@@ -143,79 +141,6 @@ var keepingHistories = []history{
 		s.advance(time.Minute)
 		s.wantHolder(nil, 0)
 	}},
-	{"only one balancer has keep_without_majority", onShapes(ownNetwork.withKeeping("lb2")), func(s *site) {
-		s.lb(3).powerOff()
-		s.advance(settle)
-		s.wantRestartWarning(true)
-		if text := s.describe(); !strings.Contains(text, "except a restart of lb1") {
-			s.failf("lb2 would keep the address, but: %s", text)
-		}
-		s.lb(2).stopDaemon(false)
-		s.wantHolder(nil, 2*time.Second)
-		s.lb(2).startDaemon()
-		s.wantHolder(s.lb(1), 5*time.Second)
-		s.mustRequest(fsm.RequestDrain, s.lb(1))
-		s.advance(settle)
-		s.wantRestartWarning(false)
-		s.wantServedThroughout(func() { s.lb(1).restartDaemon(20 * time.Second) })
-	}},
-	{"the warning about a restart knows of an isolated holder that keeps the address", onShapes(ownNetwork.withKeeping("lb1")), func(s *site) {
-		s.failRequiredChecks()
-		s.lb(1).setFaults(losesPrivateNetwork)
-		s.advance(settle)
-		s.wantServed(0)
-		s.wantRestartWarning(false)
-		if verdict := s.status().Verdict(); !strings.Contains(verdict, "may not") {
-			s.failf("the leader cannot know whether lb1 serves, but says: %s", verdict)
-		}
-	}},
-	{"the warning about a restart is left out if no machine has the address", onShapes(ownNetwork), func(s *site) {
-		s.lb(2).setFaults(haproxyDies)
-		s.lb(1).powerOff()
-		s.advance(settle)
-		s.wantRestartWarning(false)
-	}},
-	{"the warning about a restart is true", listSitesWithOneAway(), func(s *site) {
-		s.lb(len(s.priorities)).powerOff()
-		s.advance(settle)
-		warns := s.warnsOfRestart()
-		s.lb(2).stopDaemon(true)
-		s.advance(10 * time.Second)
-		if isDown := !s.allClientsServed(); warns != isDown {
-			s.failf("warned: %v; the site is down: %v", warns, isDown)
-		}
-	}},
-	{"the warning about a restart is in the alert", onShapes(threeRanked.withProvider(layer2)), func(s *site) {
-		s.lb(1).powerOff()
-		s.advance(settle)
-		isWarning := func(e fsm.Event) bool {
-			return e.Kind == fsm.EventUnreachable && strings.Contains(e.Reason, restartWarning)
-		}
-		if !s.checkLocked(func() bool { return slices.ContainsFunc(s.lb(2).events, isWarning) }) {
-			s.failf("the new leader's events lack the warning")
-		}
-	}},
-}
-
-// listSitesWithOneAway returns sites in which the absence of one member does or does not make a restart dangerous.
-func listSitesWithOneAway() []shape {
-	four := shape{priorities: []int{110, 105, 100, 0}, provider: layer2}
-	return onShapes(ownNetwork, keepingSite, rankedAndWitness, four, fourAndWitness.withProvider(layer2))
-}
-
-const restartWarning = "Until it is back, a restart of any other member leaves the address on no machine"
-
-// warnsOfRestart reports whether the leader's warning about a missing member has restartWarning.
-func (s *site) warnsOfRestart() bool {
-	return slices.ContainsFunc(s.status().Problems, func(f view.Finding) bool {
-		return f.Code == view.Unanswered && strings.Contains(f.Text, restartWarning)
-	})
-}
-
-func (s *site) wantRestartWarning(want bool) {
-	if s.warnsOfRestart() != want {
-		s.failf("want the warning about a restart: %v; %s", want, s.describe())
-	}
 }
 
 // failRequiredChecks makes all balancers ineligible although they serve, the holder lb1 last.

@@ -44,9 +44,7 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 	kept := a.queryMembers(ctx, own)
 	endQueries()
 	search.Wait()
-	if len(holders) == 0 { // A witness cannot ask the segment.
-		holders = kept
-	}
+	holders = slices.Concat(kept, holders)                // A witness cannot ask the segment.
 	if latest := a.node.Status(); latest.LeaderID == "" { // The queries can take so long that an election has become overdue.
 		own.Raft.LastContactMS = latest.Raft.LastContactMS
 	}
