@@ -14,7 +14,7 @@ import (
 var findingAlerts = map[string]string{
 	"backend-down": "backends lb1", "damped": "damped lb1", "firewall": "publicly_unreachable lb1", "firewall-quiet-site": "publicly_unreachable lb1",
 	"paused": "paused", "public-route-lost": "publicly_unreachable lb1", "recovered": "too_few", "token-expired": "cannot_write lb1",
-	"damped-all": "damped lb1, damped lb2, damped lb3",
+	"damped-all": "damped lb1, damped lb2, damped lb3", "layer2-paused": "paused",
 }
 
 // TestLastingProblemsHaveOneAlert checks which findings would be sent if a situation of the gallery lasted.
