@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 )
 
@@ -32,6 +33,28 @@ func TestMemberWithoutAnAddressOfItsOwnIsOnlyTold(t *testing.T) {
 	f.succeeds(Options{Yes: true, IPs: []netip.Addr{addr("10.114.0.100")}}, "", "add the new lines there too")
 	f.addresses = onlyFloatingIP
 	f.succeeds(Options{}, "", noOwnAddress, "169.254.7.2/32")
+}
+
+// TestStoppedMemberWithoutAnAddressOfItsOwnIsOnlyTold: only its data directory tells it from a new machine with a configuration.
+func TestStoppedMemberWithoutAnAddressOfItsOwnIsOnlyTold(t *testing.T) {
+	f := newFakeMachine(t)
+	f.addresses = onlyFloatingIP
+	s, shown := f.prepare(Options{}, "")
+	m := &machineFacts{config: &config.Config{
+		Cluster: "web", Node: config.Node{ID: "lb1", DataDir: f.path("data")},
+		FloatingIPs: []netip.Addr{addr("10.114.0.100")}, Provider: config.Provider{Layer2: &config.Layer2{Interface: "eth0"}},
+	}}
+	if err := s.reviewOwnAddress(m, &plan{}); err == nil {
+		t.Error("a machine that has never run is not refused")
+	}
+	dir, err := datadir.Open(f.path("data"), "web", "lb1")
+	if err != nil || dir.Close() != nil {
+		t.Fatalf("no data directory: %v", err)
+	}
+	if err := s.reviewOwnAddress(m, &plan{}); err != nil {
+		t.Errorf("a stopped member is refused: %v", err)
+	}
+	wantTexts(t, shown.String(), noOwnAddress)
 }
 
 func TestIPv6NeedsNoIPv4AddressOfItsOwn(t *testing.T) {
