@@ -2,8 +2,11 @@ package main
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/output"
 )
 
 func newAlertCommand(g *globals) *cobra.Command {
@@ -14,6 +17,7 @@ func newAlertCommand(g *globals) *cobra.Command {
 		Example: `  buoy alert test`,
 		Args:    withUsageError(nil),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			defer output.IfSlow(time.Second, func() { output.Progress(cmd.ErrOrStderr(), "waiting for the targets, up to a minute") })()
 			return g.newClient().TestAlerts(cmd.Context(), func(answer string) { fmt.Fprintln(cmd.OutOrStdout(), answer) })
 		},
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	alertTestTimeout = 15 * time.Second // longer than one attempt to send an alert
+	alertTestTimeout = 65 * time.Second // longer than one attempt to send an alert
 	hookTestTimeout  = 15 * time.Minute // a hook may run for 5 min, and may have to wait for another hook
 )
 

@@ -39,7 +39,11 @@ func NewAlerts(entries []string, log hclog.Logger) (*Alerts, error) {
 func newAlerts(targets []urlTarget, log hclog.Logger) *Alerts {
 	a := &Alerts{log: log, queue: alertQueue{}, wake: make(chan struct{}, 1), replacements: make(chan []*destination, 1)}
 	for _, t := range targets {
-		a.destinations = append(a.destinations, &destination{urlTarget: t, log: log.With("target", t.displayName()), wake: make(chan struct{}, 1)})
+		d := &destination{urlTarget: t, log: log.With("target", t.displayName()), wake: make(chan struct{}, 1)}
+		if t.recipient != "" {
+			d.log = d.log.With("to", t.recipient)
+		}
+		a.destinations = append(a.destinations, d)
 	}
 	return a
 }
@@ -117,22 +121,22 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 	var added []*destination
 	removed := slices.Clone(a.destinations)
 	for i, d := range next {
-		if k := slices.IndexFunc(removed, func(old *destination) bool { return old.url == d.url }); k >= 0 {
+		isSame := func(old *destination) bool { return old.url == d.url && old.recipient == d.recipient }
+		if k := slices.IndexFunc(removed, isSame); k >= 0 {
 			next[i] = removed[k]
 			removed = slices.Delete(removed, k, k+1)
 		} else {
 			added = append(added, d)
 		}
 	}
-	var passedOn []message
 	for _, old := range removed {
+		heirs := slices.DeleteFunc(slices.Clone(added), func(d *destination) bool { return !d.inherits(old, removed) })
 		for _, m := range old.stop() {
-			switch {
-			case len(added) == 0:
+			if len(heirs) == 0 {
 				old.log.Warn("its target was removed: an alert was not sent", "title", m.Title)
-			case !slices.Contains(passedOn, m): // The same alert may have waited for several removed destinations.
-				passedOn = append(passedOn, m)
-				for _, d := range added {
+			}
+			for _, d := range heirs {
+				if !slices.Contains(d.waiting, m) { // The same alert may have waited for several removed destinations.
 					d.enqueueMessage(m)
 				}
 			}
@@ -144,4 +148,11 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 	a.mu.Lock()
 	a.destinations = next
 	a.mu.Unlock()
+}
+
+// inherits reports whether the new destination d gets the alerts that wait for old, which is one of the removed destinations. A
+// recipient whose URL was only edited gets its own alerts, because it has had those that wait for the others.
+func (d *destination) inherits(old *destination, removed []*destination) bool {
+	hasSameRecipient := func(other *destination) bool { return d.recipient != "" && other.recipient == d.recipient }
+	return hasSameRecipient(old) || !slices.ContainsFunc(removed, hasSameRecipient)
 }

@@ -30,6 +30,8 @@ func (f *fakeTarget) displayName() string { return "fake://target" }
 func (f *fakeTarget) sendMessage(ctx context.Context, m message) (string, error) {
 	f.tries = append(f.tries, time.Since(f.begin))
 	if f.hangs {
+		ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+		defer cancel()
 		<-ctx.Done()
 		return "", ctx.Err()
 	}
@@ -45,7 +47,7 @@ func (f *fakeTarget) sendMessage(ctx context.Context, m message) (string, error)
 func withURLs(targets ...target) []urlTarget {
 	var all []urlTarget
 	for _, t := range targets {
-		all = append(all, urlTarget{t, fmt.Sprintf("%p", t)})
+		all = append(all, urlTarget{target: t, url: fmt.Sprintf("%p", t)})
 	}
 	return all
 }

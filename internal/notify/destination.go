@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// sendTimeout bounds one attempt.
+	// sendTimeout bounds one call of a webhook, and the connection to a mail server.
 	sendTimeout = 10 * time.Second
 	// maxAlerts is how many alerts may wait for one destination that does not answer.
 	maxAlerts = 32
@@ -26,7 +26,7 @@ var retryDelays = []time.Duration{5 * time.Second, 30 * time.Second, 2 * time.Mi
 
 // target sends messages by one protocol.
 type target interface {
-	// sendMessage makes one attempt and returns the server's answer. Neither the answer nor the error holds a secret.
+	// sendMessage makes one attempt, which has a timeout, and returns the server's answer. Neither the answer nor the error holds a secret.
 	sendMessage(ctx context.Context, m message) (answer string, err error)
 	// displayName returns the scheme and the host, without secrets, for the log.
 	displayName() string
@@ -44,7 +44,7 @@ type destination struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	failure atomic.Pointer[string] // why the last attempt failed; nil if it did not
+	failure atomic.Pointer[error] // why the last attempt failed; nil if it did not
 }
 
 // start starts the goroutine that sends the queued messages, until ctx ends or stop is called.

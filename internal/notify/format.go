@@ -2,6 +2,7 @@ package notify
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
 	"strings"
 	"time"
@@ -32,6 +33,9 @@ type message struct {
 	Since   time.Time `json:"since"`
 	At      time.Time `json:"at"`
 	Times   int       `json:"times"`
+
+	id     string    // the same in each attempt and for each recipient, so that a mailbox can drop copies
+	madeAt time.Time // when the alert was due
 }
 
 // newMessage returns the message for the alert a, as this node sends it.
@@ -41,6 +45,7 @@ func (id Identity) newMessage(a alert) message {
 		Cluster: id.Cluster, Node: id.Node, Kind: string(e.Kind), Code: e.Finding, Subject: e.Subject, From: e.From, Over: a.over,
 		Reason: oneline.Of(e.Reason), Term: e.Term, Leader: e.Leader,
 		Since: a.since.UTC(), At: e.At.UTC(), Times: a.times,
+		id: rand.Text(), madeAt: time.Now(),
 	}
 	if e.Kind == fsm.EventRole {
 		m.State = string(e.State)

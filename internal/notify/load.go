@@ -8,10 +8,24 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-// urlTarget is a target with its URL, which identifies it.
+// urlTarget is a target with its URL and, for mail, its recipient. Together they identify it.
 type urlTarget struct {
 	target
-	url string
+	url, recipient string
+}
+
+// splitByRecipient returns a target for each recipient of t, or only t if it is a webhook.
+func splitByRecipient(t target, url string) (all []urlTarget) {
+	shared, isMail := t.(*mailer)
+	if !isMail {
+		return []urlTarget{{target: t, url: url}}
+	}
+	for _, recipient := range shared.to {
+		own := *shared
+		own.recipient = recipient
+		all = append(all, urlTarget{&own, url, recipient})
+	}
+	return all
 }
 
 // loadTargets returns the targets of all entries of the configuration key alerts. The error is an *Error.
@@ -38,7 +52,7 @@ func loadEntry(entry string) ([]urlTarget, error) {
 	path, isFile := strings.CutPrefix(entry, "file:")
 	if !isFile {
 		t, err := parseTarget(entry)
-		return []urlTarget{{t, entry}}, err
+		return splitByRecipient(t, entry), err
 	}
 	file := textfile.Private{Name: "file", Path: path, Create: "write the URLs into it, one per line, mode 0600"}
 	text, err := file.Read()
@@ -55,7 +69,7 @@ func loadEntry(entry string) ([]urlTarget, error) {
 		if err != nil {
 			return nil, file.Errorf(err, "line %d: %v", i+1, err)
 		}
-		targets = append(targets, urlTarget{t, line})
+		targets = append(targets, splitByRecipient(t, line)...)
 	}
 	if len(targets) == 0 {
 		return nil, remedy.Add(file.Errorf(nil, "contains no URL"), "write one per line, or remove the entry")

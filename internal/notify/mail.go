@@ -2,7 +2,6 @@ package notify
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -12,13 +11,17 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/wneessen/go-mail"
 
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// mailer sends alerts as mail.
+// mailTimeout bounds one conversation with a mail server, which may scan a mail before it confirms it.
+const mailTimeout = time.Minute
+
+// mailer sends alerts as mail to one recipient. So each recipient has its own queue, and one that is refused delays no other.
 type mailer struct {
 	scheme         string // smtp with STARTTLS, which is required, or smtps
 	host           string
@@ -26,7 +29,8 @@ type mailer struct {
 	noTLS          bool // smtp without STARTTLS; never with a password
 	user, password string
 	from           string
-	to             []string
+	to             []string // all recipients of the URL, for the header
+	recipient      string   // the only one in the envelope
 	redact         func(error) error
 	roots          *x509.CertPool // nil for the system's certificate authorities
 }
@@ -39,7 +43,10 @@ func (m *mailer) serverAddress() string {
 	return net.JoinHostPort(m.host, strconv.Itoa(m.port))
 }
 
-// sendMessage sends one mail to all recipients.
+// refusedRecipientError is the error of a mail server that works, but does not accept the recipient.
+type refusedRecipientError struct{ error }
+
+// sendMessage sends one mail. It succeeds once the server has accepted the mail, however the conversation ends.
 func (m *mailer) sendMessage(ctx context.Context, alert message) (string, error) {
 	letter, err := m.buildMail(alert)
 	if err != nil {
@@ -47,7 +54,7 @@ func (m *mailer) sendMessage(ctx context.Context, alert message) (string, error)
 	}
 	// The library leaves the connection open on some errors and ignores the end of ctx, so send closes
 	// the connection itself.
-	ctx, closeConn := context.WithCancel(ctx)
+	ctx, closeConn := context.WithTimeout(ctx, mailTimeout)
 	defer closeConn()
 	// The address that the library passes lacks the brackets around an IPv6 address, so dial ignores it.
 	dial := func(context.Context, string, string) (net.Conn, error) {
@@ -62,8 +69,15 @@ func (m *mailer) sendMessage(ctx context.Context, alert message) (string, error)
 		return "", m.redact(err)
 	}
 	err = client.DialAndSendWithContext(ctx, letter)
-	if err == nil {
-		return m.redact(fmt.Errorf("%s answered %q", m.displayName(), strings.TrimSpace(letter.ServerResponse()))).Error(), nil
+	if letter.IsDelivered() {
+		answer := fmt.Errorf("%s answered %q for %s", m.displayName(), strings.TrimSpace(letter.ServerResponse()), m.recipient)
+		return m.redact(answer).Error(), nil
+	}
+	if failure, ok := errors.AsType[*mail.SendError](err); ok && failure.Reason == mail.ErrSMTPRcptTo {
+		return "", refusedRecipientError{m.redact(failure)}
+	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // err only says that the connection is closed.
+		err = fmt.Errorf("the server has not accepted the mail within %.0f s", mailTimeout.Seconds())
 	}
 	return "", m.redact(err)
 }
@@ -83,11 +97,13 @@ func explainBlockedPort(port int, err error) error {
 func (m *mailer) buildMail(alert message) (*mail.Msg, error) {
 	letter := mail.NewMsg()
 	letter.Subject(alert.Title)
-	letter.SetDate()
-	letter.SetMessageIDWithValue(rand.Text() + "@" + m.localHostname())
+	letter.SetDateWithValue(alert.madeAt)
+	letter.SetMessageIDWithValue(alert.id + "@" + m.localHostname())
 	letter.SetGenHeader("Auto-Submitted", "auto-generated") // prevents automatic answers (RFC 3834)
 	letter.SetBodyString(mail.TypeTextPlain, alert.Text)
-	return letter, errors.Join(letter.From(m.from), letter.To(m.to...))
+	// The library puts each address of To into the envelope, unless it is given the header as text.
+	letter.SetGenHeaderPreformatted("To", "<"+strings.Join(m.to, ">,\r\n <")+">")
+	return letter, errors.Join(letter.From(m.from), letter.Bcc(m.recipient))
 }
 
 // localHostname returns this machine's name with a domain, for HELO and the Message-ID.
@@ -108,7 +124,7 @@ func qualifyHostname(host, from string) string {
 
 func (m *mailer) clientOptions() []mail.Option {
 	options := []mail.Option{
-		mail.WithPort(m.port), mail.WithTimeout(sendTimeout), mail.WithTLSConfig(m.tlsConfig()), mail.WithHELO(m.localHostname()),
+		mail.WithPort(m.port), mail.WithTimeout(mailTimeout), mail.WithTLSConfig(m.tlsConfig()), mail.WithHELO(m.localHostname()),
 	}
 	switch {
 	case m.scheme == "smtps":
@@ -129,10 +145,12 @@ func (m *mailer) tlsConfig() *tls.Config {
 	return &tls.Config{ServerName: m.host, MinVersion: tls.VersionTLS12, RootCAs: m.roots}
 }
 
-// dialServer connects to the server. With smtps it has verified the certificate when it returns.
+// dialServer connects to the server. A blocked port is not a slow server, so it gets only sendTimeout. With smtps, the first read
+// verifies the certificate.
 func (m *mailer) dialServer(ctx context.Context) (net.Conn, error) {
-	if m.scheme == "smtps" {
-		return (&tls.Dialer{Config: m.tlsConfig()}).DialContext(ctx, "tcp", m.serverAddress())
+	conn, err := (&net.Dialer{Timeout: sendTimeout}).DialContext(ctx, "tcp", m.serverAddress())
+	if err == nil && m.scheme == "smtps" {
+		return tls.Client(conn, m.tlsConfig()), nil
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", m.serverAddress())
+	return conn, err
 }

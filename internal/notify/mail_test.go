@@ -155,16 +155,21 @@ func (s *session) Data(r io.Reader) error {
 func (s *session) Reset()        { s.mail = receivedMail{} }
 func (s *session) Logout() error { return nil }
 
-// target returns the target for url, which trusts the server's certificate.
+// target returns the target for the first recipient of url.
 func (m *mailServer) target(url string) *mailer {
+	m.t.Helper()
+	return m.targets(url)[0].target.(*mailer)
+}
+
+// targets returns the target for each recipient of url. They trust the server's certificate.
+func (m *mailServer) targets(url string) []urlTarget {
 	m.t.Helper()
 	parsed, err := parseTarget(strings.NewReplacer("HOST", m.addr, "USER", "alerts%40example.com", "PASSWORD", "p%40ss%2Fword%20hush").Replace(url))
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	to := parsed.(*mailer)
-	to.roots = m.roots
-	return to
+	parsed.(*mailer).roots = m.roots
+	return splitByRecipient(parsed, url)
 }
 
 const mailURL = "smtp://USER:PASSWORD@HOST/?from=buoy@example.com&to=ops@example.com,on-call+web@example.com"
@@ -191,7 +196,7 @@ func TestMailByTLSWithAPassword(t *testing.T) {
 			t.Fatalf("%d letters", len(m.mails))
 		}
 		got := m.mails[0]
-		if !got.secure || got.from != "buoy@example.com" || strings.Join(got.to, " ") != "ops@example.com on-call+web@example.com" {
+		if !got.secure || got.from != "buoy@example.com" || strings.Join(got.to, " ") != "ops@example.com" {
 			t.Errorf("envelope %+v", got)
 		}
 		read, err := mail.ReadMessage(strings.NewReader(got.data))
@@ -201,7 +206,10 @@ func TestMailByTLSWithAPassword(t *testing.T) {
 		if s := read.Header.Get("Subject"); s != "buoy web: lb1 has taken 203.0.113.10 from lb2" {
 			t.Errorf("subject %q", s)
 		}
-		for _, header := range []string{"Message-Id", "Date", "From", "To", "Auto-Submitted"} {
+		if to, err := read.Header.AddressList("To"); err != nil || len(to) != 2 || len(read.Header["To"]) != 1 || read.Header.Get("Bcc") != "" {
+			t.Errorf("want one header with both recipients (%v):\n%s", err, got.data)
+		}
+		for _, header := range []string{"Message-Id", "Date", "From", "Auto-Submitted"} {
 			if read.Header.Get(header) == "" {
 				t.Errorf("no %s in\n%s", header, got.data)
 			}

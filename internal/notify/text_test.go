@@ -43,7 +43,7 @@ func TestAnswersOfServersStayText(t *testing.T) {
 	}
 	smtp := &mailer{
 		scheme: "smtp", host: "127.0.0.1", port: serveText(t, "554-"+words+"\r\n554 second line\r\n", false).Port,
-		noTLS: true, from: "a@example.org", to: []string{"b@example.org"}, redact: newRedactor(),
+		noTLS: true, from: "a@example.org", recipient: "b@example.org", redact: newRedactor(),
 	}
 	say := func(answer string, err error) string {
 		if err != nil {

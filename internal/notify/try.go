@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -54,9 +55,7 @@ func (a *Alerts) Test(ctx context.Context, id Identity, e fsm.Event, report func
 
 // sendOnce makes one attempt to send m. The error names the target, and Warnings shows it until an attempt succeeds.
 func (d *destination) sendOnce(ctx context.Context, m message) (answer string, err error) {
-	limited, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
-	answer, err = d.sendMessage(limited, m)
+	answer, err = d.sendMessage(ctx, m)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", d.displayName(), err)
 	}
@@ -64,20 +63,28 @@ func (d *destination) sendOnce(ctx context.Context, m message) (answer string, e
 	case err == nil:
 		d.failure.Store(nil)
 	case ctx.Err() == nil:
-		text := err.Error()
-		d.failure.Store(&text)
+		d.failure.Store(new(err))
 	}
 	return answer, err
 }
 
-// Warnings returns a warning for each target that has not accepted the last alert.
+// Warnings returns a warning for each server that has not accepted the last alert, and for each recipient that was refused.
 func (a *Alerts) Warnings(node string) (warnings []view.Finding) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, d := range a.destinations {
-		if failure := d.failure.Load(); failure != nil {
-			warnings = append(warnings, view.NewSharedFinding(view.CannotAlert, node, "{subject} cannot send an alert").WithOutput(*failure).
-				Advise("correct that, and test it there: %s", remedy.Command("buoy alert test")))
+		failure := d.failure.Load()
+		if failure == nil {
+			continue
+		}
+		f := view.NewSharedFinding(view.CannotAlert, node, "{subject} cannot send an alert")
+		if _, isRefused := errors.AsType[refusedRecipientError](*failure); isRefused {
+			f = view.NewSharedFinding(view.CannotAlert, node, "{subject} cannot send an alert to %s", d.recipient)
+		}
+		f = f.Because(view.Cause(d.displayName())).WithOutput((*failure).Error()).
+			Advise("correct that, and test it there: %s", remedy.Command("buoy alert test"))
+		if !slices.ContainsFunc(warnings, func(other view.Finding) bool { return other.Key() == f.Key() }) {
+			warnings = append(warnings, f)
 		}
 	}
 	return warnings

@@ -95,6 +95,7 @@ func parseMailQuery(raw string) (url.Values, error) {
 	return query, nil
 }
 
+// parseRecipients returns the addresses in list, each once.
 func parseRecipients(list string) ([]string, error) {
 	var all []string
 	for _, text := range strings.Split(list, ",") {
@@ -102,7 +103,9 @@ func parseRecipients(list string) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, to)
+		if !slices.ContainsFunc(all, func(other string) bool { return strings.EqualFold(other, to) }) {
+			all = append(all, to)
+		}
 	}
 	return all, nil
 }

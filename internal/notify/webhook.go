@@ -36,6 +36,8 @@ func (w *webhook) displayName() string { return w.label }
 
 // sendMessage posts m. An answer other than 2xx is an error.
 func (w *webhook) sendMessage(ctx context.Context, m message) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
 	body, err := json.Marshal(w.body(m))
 	if err != nil {
 		return "", err

@@ -142,8 +142,12 @@ func (f Finding) IsSame(other Finding) bool {
 	return f.Code == other.Code && f.Member == other.Member && f.Address == other.Address && f.hasSameCause(other.Parts)
 }
 
-// Key returns a text that is equal for all findings for which IsSame is true.
+// Key returns a text that is equal for all findings for which IsSame is true. It is also equal for all failures of one target of alerts,
+// whose errors differ in such things as a port or the ID of a mail.
 func (f Finding) Key() string {
+	if f.Code == CannotAlert && f.Cause != "" { // An older release does not name the target as the Cause.
+		f.Output = ""
+	}
 	return fmt.Sprintf("%s %q %s %q", f.Code, f.Member, f.Address, f.listKeys())
 }
 
