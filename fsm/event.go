@@ -62,7 +62,8 @@ const (
 	// EventAddressMissing: the member Subject lacks the local address at which clients arrive.
 	EventAddressMissing EventKind = "address_missing"
 	// EventFinding: the status has a finding for which there is no other kind. Subject is its member, and is empty
-	// if the finding is about the cluster or its addresses.
+	// if the finding is about the cluster or its addresses. On an own network, a node without a leader reports the finding
+	// no_leader about itself while it knows of no machine that has the address. From is then the last holder.
 	EventFinding EventKind = "finding"
 )
 
@@ -75,7 +76,7 @@ const (
 	PhaseBegan  Phase = "began"
 	PhaseOver   Phase = "over"
 	PhaseLapsed Phase = "lapsed"
-	// PhaseHidden: another problem explains this EventFinding, or keeps the leader from seeing it. Any other phase may follow.
+	// PhaseHidden: another problem explains this one, or keeps the leader from seeing it. Any other phase may follow.
 	PhaseHidden Phase = "hidden"
 )
 

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
@@ -19,7 +20,7 @@ type Alerts struct {
 	// wake tells Run that queue has changed. It has room for one value.
 	wake         chan struct{}
 	mu           sync.Mutex
-	queue        alertQueue
+	queue        *alertQueue
 	destinations []*destination // only Run changes them
 
 	// replacements passes the new destinations from Replace to Run. It has room for one value.
@@ -37,7 +38,7 @@ func NewAlerts(entries []string, log hclog.Logger) (*Alerts, error) {
 }
 
 func newAlerts(targets []urlTarget, log hclog.Logger) *Alerts {
-	a := &Alerts{log: log, queue: alertQueue{}, wake: make(chan struct{}, 1), replacements: make(chan []*destination, 1)}
+	a := &Alerts{log: log, queue: newAlertQueue(), wake: make(chan struct{}, 1), replacements: make(chan []*destination, 1)}
 	for _, t := range targets {
 		d := &destination{urlTarget: t, log: log.With("target", t.displayName()), wake: make(chan struct{}, 1)}
 		if t.recipient != "" {
@@ -58,6 +59,9 @@ func (a *Alerts) Replace(next *Alerts) {
 	a.replacements <- next.destinations
 }
 
+// SetLastRun tells when the previous daemon last ran on this machine. Call it before the first Notify.
+func (a *Alerts) SetLastRun(at time.Time) { a.queue.start.lastRunAt = at }
+
 // Notify queues e, which is sent if it is worth an alert. It never blocks.
 func (a *Alerts) Notify(e fsm.Event) {
 	a.mu.Lock()
@@ -65,13 +69,18 @@ func (a *Alerts) Notify(e fsm.Event) {
 	if len(a.destinations) == 0 && e.Kind == fsm.EventMoved { // Only a problem still matters when a reload adds a destination.
 		return
 	}
+	if e.Kind == fsm.EventRole {
+		for _, d := range a.destinations {
+			d.noteRole(e, time.Now())
+		}
+	}
 	a.queue.recordEvent(e, time.Now())
 	wakeup.Send(a.wake)
 }
 
 // Run sends alerts in the name of id until ctx ends. Then it logs the alerts that are not sent. An alert may be due minutes after its
-// event, so each begins with what summarize says about the present.
-func (a *Alerts) Run(ctx context.Context, id Identity, summarize func(context.Context) string) {
+// event, so it takes the present from fetchStatus, which returns what `buoy status` shows.
+func (a *Alerts) Run(ctx context.Context, id Identity, fetchStatus func(context.Context) view.Status) {
 	for _, d := range a.destinations {
 		d.start(ctx)
 	}
@@ -95,23 +104,33 @@ func (a *Alerts) Run(ctx context.Context, id Identity, summarize func(context.Co
 		if len(a.destinations) == 0 {
 			continue
 		}
-		a.mu.Lock()
-		due, next := a.queue.takeDueAlerts(time.Now())
-		a.mu.Unlock()
-		summary := ""
-		if len(due) > 0 {
-			summary = summarize(ctx)
+		if next, ok := a.nextDueAt(); ok && !next.After(time.Now()) {
+			a.sendDueAlerts(ctx, id, fetchStatus)
 		}
-		for _, alert := range due {
-			alert.summary = summary
-			m := id.newMessage(alert)
-			a.log.Debug("alert", "kind", m.Kind, "over", m.Over, "title", m.Title, "reason", m.Reason)
-			for _, d := range a.destinations {
-				d.enqueueMessage(m)
-			}
-		}
-		if !next.IsZero() {
+		if next, ok := a.nextDueAt(); ok {
 			timer = time.After(time.Until(next))
+		}
+	}
+}
+
+func (a *Alerts) nextDueAt() (time.Time, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.queue.nextDueAt()
+}
+
+// sendDueAlerts passes the alerts that are due to each destination.
+func (a *Alerts) sendDueAlerts(ctx context.Context, id Identity, fetchStatus func(context.Context) view.Status) {
+	now := time.Now() // The status may take a second. What happens meanwhile needs a newer one.
+	status := fetchStatus(ctx)
+	a.mu.Lock()
+	due := a.queue.takeDueAlerts(now, status)
+	a.mu.Unlock()
+	for _, alert := range due {
+		m := id.newMessage(alert)
+		a.log.Debug("alert", "kind", m.Kind, "over", m.Over, "title", m.Title, "reason", m.Reason)
+		for _, d := range a.destinations {
+			d.enqueueMessage(m)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -52,8 +53,12 @@ func withURLs(targets ...target) []urlTarget {
 	return all
 }
 
-// summarizeTime is a summary that shows when it was made.
-func summarizeTime(context.Context) string { return "it is " + time.Now().UTC().Format(time.TimeOnly) }
+// statusWithTime returns a status that shows when it was made.
+func statusWithTime(context.Context) view.Status {
+	s := sampleStatus("digitalocean", "healthy")
+	s.Warn(view.NewFinding(view.Other, "it is "+time.Now().UTC().Format(time.TimeOnly)))
+	return s
+}
 
 // withAlerts runs body in a synctest bubble with running alerts.
 func withAlerts(t *testing.T, body func(a *Alerts, log *testutil.Buffer), targets ...target) {
@@ -63,7 +68,7 @@ func withAlerts(t *testing.T, body func(a *Alerts, log *testutil.Buffer), target
 		a := newAlerts(withURLs(targets...), logger(log))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { a.Run(ctx, testIdentity, summarizeTime); close(done) }()
+		go func() { a.Run(ctx, testIdentity, statusWithTime); close(done) }()
 		for _, target := range targets {
 			if f, ok := target.(*fakeTarget); ok {
 				f.begin = time.Now()
@@ -99,7 +104,7 @@ func TestAlertBeginsWithThePresent(t *testing.T) {
 	withAlerts(t, func(a *Alerts, _ *testutil.Buffer) {
 		a.Notify(away(fsm.PhaseBegan))
 		wait(time.Minute)
-		if want := "Now: it is 00:00:10\n\nlb3 does not answer.\n"; len(target.texts) != 1 || !strings.HasPrefix(target.texts[0], want) {
+		if want := "Now: Clients are served by lb1.\nIt is 00:00:10.\n\nlb3 does not answer.\n"; len(target.texts) != 1 || !strings.HasPrefix(target.texts[0], want) {
 			t.Errorf("got %q, want a text that begins with %q", target.texts, want)
 		}
 	}, target)
@@ -165,7 +170,8 @@ func TestAlertsOutlastAnOutage(t *testing.T) {
 			if n := len(f.tries); n < 24*12-5 || n > 24*12+10 {
 				t.Errorf("%s: %d attempts in a day", fault, n)
 			}
-			if want := []string{"buoy web: lb3 does not answer", "buoy web: lb3 answers again"}; !slices.Equal(f.titles, want) {
+			want := []string{"buoy web: lb3 does not answer (outdated, from 2000-01-01 00:00:10 UTC)", "buoy web: lb3 answers again"}
+			if !slices.Equal(f.titles, want) {
 				t.Errorf("%s: got %q, want %q", fault, f.titles, want)
 			}
 		}, f)
@@ -220,7 +226,7 @@ func TestAlertsThatCouldNotBeSentAreLogged(t *testing.T) {
 func TestNoTargetsNoWork(t *testing.T) {
 	withAlerts(t, func(a *Alerts, _ *testutil.Buffer) {
 		a.Notify(moved("lb2", "one"))
-		if len(a.queue) != 0 {
+		if len(a.queue.states) != 0 {
 			t.Error("an alert is queued without a target")
 		}
 	})
@@ -257,7 +263,7 @@ func TestNoTargetLeftIsLogged(t *testing.T) {
 			t.Errorf("an alert was dropped and not logged:\n%s", log)
 		}
 		a.Notify(moved("lb2", "two"))
-		if len(a.queue) > 1 {
+		if len(a.queue.states) > 1 {
 			t.Error("an alert is queued without a target")
 		}
 	}, &fakeTarget{hangs: true})
@@ -272,8 +278,29 @@ func TestLastingProblemsReachTheFirstTarget(t *testing.T) {
 		wait(time.Hour)
 		a.Replace(newAlerts(withURLs(target), logger(log)))
 		wait(time.Second)
-		if want := []string{"buoy web: the cluster needs attention (paused)"}; !slices.Equal(target.titles, want) {
+		if want := []string{"buoy web: it has paused"}; !slices.Equal(target.titles, want) {
 			t.Errorf("got %q, want %q", target.titles, want)
 		}
 	})
+}
+
+func TestADelayedMoveSaysWhetherItIsStillTrue(t *testing.T) {
+	for next, want := range map[fsm.VRRP]string{
+		fsm.VRRPMaster: "buoy web: lb1 has taken 203.0.113.10 from lb2",
+		fsm.VRRPBackup: "buoy web: lb1 has taken 203.0.113.10 from lb2 (outdated, from 2000-01-01 00:00:00 UTC)",
+	} {
+		f, greylisted := &fakeTarget{}, errors.New("451 try again later")
+		f.fault.Store(&greylisted)
+		withAlerts(t, func(a *Alerts, _ *testutil.Buffer) {
+			a.Notify(moved("lb2", "lb2 is gone"))
+			wait(time.Minute)
+			a.Notify(fsm.Event{Kind: fsm.EventRole, Was: fsm.VRRPMaster, State: fsm.VRRPFault})
+			a.Notify(fsm.Event{Kind: fsm.EventRole, Was: fsm.VRRPFault, State: next})
+			f.fault.Store(nil)
+			wait(time.Hour)
+			if !slices.Equal(f.titles, []string{want}) || !strings.HasPrefix(f.texts[0], "This alert was delayed") {
+				t.Errorf("got %q and %q, want %q", f.titles, f.texts, want)
+			}
+		}, f)
+	}
 }

@@ -100,7 +100,7 @@ func (s *scriptedServer) listAccepted() string {
 func runAlerts(t *testing.T, targets []urlTarget) *Alerts {
 	a := newAlerts(targets, hclog.NewNullLogger())
 	var running sync.WaitGroup
-	running.Go(func() { a.Run(t.Context(), testIdentity, summarizeTime) })
+	running.Go(func() { a.Run(t.Context(), testIdentity, statusWithTime) })
 	t.Cleanup(running.Wait)
 	return a
 }

@@ -40,6 +40,8 @@ type destination struct {
 	wake    chan struct{} // signals that waiting has changed; has room for one value
 	mu      sync.Mutex
 	waiting []message // at most maxAlerts; messages of the same kind, code and subject keep their order
+	// leftMasterAt is when this node stopped being MASTER; zero if it is MASTER, or never was.
+	leftMasterAt time.Time
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -120,7 +122,7 @@ func (d *destination) sendQueued(ctx context.Context) {
 			}
 			continue
 		}
-		_, err := d.sendOnce(ctx, m)
+		_, err := d.sendOnce(ctx, d.markIfLate(m, time.Now()))
 		failures++
 		switch {
 		case err == nil:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -12,8 +13,14 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// maxSummary leaves room for a fact and its remedy.
-const maxSummary = 1000
+const (
+	// maxSummary leaves room for a fact and its remedy.
+	maxSummary = 1000
+	// maxStatement is how much of a finding goes into the title.
+	maxStatement = 160
+
+	timeStamp = "2006-01-02 15:04:05 MST"
+)
 
 // message is an alert as text for people and as data for programs.
 type message struct {
@@ -36,16 +43,20 @@ type message struct {
 
 	id     string    // the same in each attempt and for each recipient, so that a mailbox can drop copies
 	madeAt time.Time // when the alert was due
+	key    alertKey
 }
 
 // newMessage returns the message for the alert a, as this node sends it.
 func (id Identity) newMessage(a alert) message {
 	e := a.event
+	if isLeaderless(e) {
+		e = asRoleEvent(e)
+	}
 	m := message{
 		Cluster: id.Cluster, Node: id.Node, Kind: string(e.Kind), Code: e.Finding, Subject: e.Subject, From: e.From, Over: a.over,
 		Reason: oneline.Of(e.Reason), Term: e.Term, Leader: e.Leader,
 		Since: a.since.UTC(), At: e.At.UTC(), Times: a.times,
-		id: rand.Text(), madeAt: time.Now(),
+		id: rand.Text(), madeAt: time.Now(), key: newAlertKey(a.event),
 	}
 	if e.Kind == fsm.EventRole {
 		m.State = string(e.State)
@@ -53,17 +64,16 @@ func (id Identity) newMessage(a alert) message {
 	what := id.describeAlert(a)
 	m.Title = fmt.Sprintf("buoy %s: %s", id.Cluster, what)
 	var b strings.Builder
-	if a.summary != "" {
-		fmt.Fprintf(&b, "Now: %.*s\n\n", maxSummary, oneline.CleanLines(a.summary))
+	if a.status.Self != "" { // A test has no status.
+		fmt.Fprintf(&b, "Now: %.*s\n\n", maxSummary, oneline.CleanLines(a.status.Summarize()))
 	}
 	fmt.Fprintf(&b, "%s.\n", what)
 	if !a.over {
 		fmt.Fprintf(&b, "Why: %s.\n", m.Reason)
 	}
-	const stamp = "2006-01-02 15:04:05 MST"
-	fmt.Fprintf(&b, "Since: %s.\n", m.Since.Format(stamp))
+	fmt.Fprintf(&b, "Since: %s.\n", m.Since.Format(timeStamp))
 	if a.over {
-		fmt.Fprintf(&b, "Until: %s, %v later.\n", a.until.UTC().Format(stamp), a.until.Sub(a.since).Round(time.Second))
+		fmt.Fprintf(&b, "Until: %s, %v later.\n", a.until.UTC().Format(timeStamp), a.until.Sub(a.since).Round(time.Second))
 	}
 	if a.times > 1 {
 		fmt.Fprintf(&b, "It has happened %d times since the last alert about it.\n", a.times)
@@ -75,6 +85,15 @@ func (id Identity) newMessage(a alert) message {
 
 // describeAlert returns what has happened in one clause, for the title and the first line of a message.
 func (id Identity) describeAlert(a alert) string {
+	isCertain := !isLeaderless(a.event) || a.loss.Kind == view.LossCertain || a.event.From == id.Node // A standby may only be cut off.
+	if a.outages > 0 && isCertain {
+		return fmt.Sprintf("%s (%s since the last alert)", id.describeEvent(a), view.FormatCount(a.outages, "outage"))
+	}
+	return id.describeEvent(a)
+}
+
+// describeEvent returns the newest event of a in one clause.
+func (id Identity) describeEvent(a alert) string {
 	e := a.event
 	either := func(now, over string) string {
 		if a.over {
@@ -82,25 +101,52 @@ func (id Identity) describeAlert(a alert) string {
 		}
 		return now
 	}
-	switch e.Kind {
-	case kindTest:
+	switch {
+	case e.Kind == kindTest:
 		return "a test: nothing has happened"
-	case fsm.EventRole:
+	case isLeaderless(e):
+		return either(id.describeLeaderless(a), id.describeLeaderlessEnd(a))
+	case e.Kind == fsm.EventRole:
 		return id.Node + either(" is in FAULT", " is no longer in FAULT")
-	case fsm.EventMoved:
-		switch e.From {
-		case "":
-			return fmt.Sprintf("%s has taken %s, which no member held", id.Node, e.Subject)
-		case id.Node:
-			return fmt.Sprintf("%s has taken %s back", id.Node, e.Subject)
-		}
-		return fmt.Sprintf("%s has taken %s from %s", id.Node, e.Subject, e.From)
-	case fsm.EventNoneEligible:
+	case e.Kind == fsm.EventMoved:
+		return id.describeMove(a)
+	case e.Kind == fsm.EventNoneEligible:
 		return either("no member can hold the address", "a member can hold the address again")
-	case fsm.EventFinding:
-		return fmt.Sprintf(either("%s needs attention (%s)", "a problem of %s is over (%s)"), cmp.Or(e.Subject, "the cluster"), e.Finding)
-	default:
-		titles := view.MeaningOfAlert(e.Kind).Alert
-		return fmt.Sprintf(either(titles.Began, titles.Over), e.Subject)
+	case a.over && hasLeft(e.Subject, a.status): // That ends its problems without a repair.
+		return e.Subject + " is no longer a member"
+	case e.Kind == fsm.EventFinding:
+		return either("", "resolved: ") + describeFinding(e.Subject, a.statement)
 	}
+	titles := view.MeaningOfAlert(e.Kind).Alert
+	return fmt.Sprintf(either(titles.Began, titles.Over), e.Subject)
+}
+
+// describeMove returns which address this node has taken, and from whom.
+func (id Identity) describeMove(a alert) string {
+	switch e := a.event; {
+	case e.From == "":
+		return fmt.Sprintf("%s has taken %s, which no member held", id.Node, e.Subject)
+	case e.From != id.Node:
+		return fmt.Sprintf("%s has taken %s from %s", id.Node, e.Subject, e.From)
+	case !a.downSince.IsZero() && a.status.OnOwnNetwork():
+		return fmt.Sprintf("%s has taken %s back, after an outage of about %v", id.Node, e.Subject, a.since.Sub(a.downSince).Round(time.Second))
+	default:
+		return fmt.Sprintf("%s has taken %s back", id.Node, e.Subject)
+	}
+}
+
+// describeFinding returns the statement of a finding for a title, which must name the member.
+func describeFinding(member, statement string) string {
+	statement = oneline.Within(statement, maxStatement)
+	if !strings.Contains(statement, member) {
+		return member + ": " + statement
+	}
+	return statement
+}
+
+// hasLeft reports whether the subject of an alert is the name of a member that status no longer has.
+func hasLeft(subject string, status view.Status) bool {
+	_, notAddress := netip.ParseAddr(subject)
+	_, isMember := status.Member(subject)
+	return subject != "" && notAddress != nil && !isMember && len(status.Members) > 0
 }

@@ -9,34 +9,42 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/view/viewtest"
 )
 
 // queueTest adds events to a queue and records a line "time: summary" for each alert that is due.
 type queueTest struct {
-	t     *testing.T
-	queue alertQueue
-	begin time.Time
-	now   time.Time
-	sent  []string
+	t      *testing.T
+	queue  *alertQueue
+	status view.Status // what `buoy status` shows now
+	begin  time.Time
+	now    time.Time
+	sent   []string
 }
 
 func newQueueTest(t *testing.T) *queueTest {
 	begin := time.Date(2026, 11, 26, 12, 0, 0, 0, time.UTC)
-	return &queueTest{t: t, queue: alertQueue{}, begin: begin, now: begin}
+	return &queueTest{t: t, queue: newAlertQueue(), status: sampleStatus("digitalocean", "healthy"), begin: begin, now: begin}
+}
+
+// sampleStatus returns the status of lb1, which has 203.0.113.10, with one of the faults of viewtest.
+func sampleStatus(provider, fault string) view.Status {
+	return viewtest.Faults(time.Now(), provider)[fault]
 }
 
 // until advances the time to the given time after begin, in the steps that the queue asks for.
 func (q *queueTest) until(to time.Duration) {
 	for {
-		due, next := q.queue.takeDueAlerts(q.now)
-		for _, a := range due {
+		for _, a := range q.queue.takeDueAlerts(q.now, q.status) {
 			line := fmt.Sprintf("%v: %s", q.now.Sub(q.begin), testIdentity.describeAlert(a))
 			if a.times > 1 {
 				line += fmt.Sprintf(" (%d times)", a.times)
 			}
 			q.sent = append(q.sent, line)
 		}
-		if next.IsZero() || next.After(q.begin.Add(to)) {
+		next, ok := q.queue.nextDueAt()
+		if !ok || next.After(q.begin.Add(to)) {
 			q.now = q.begin.Add(to)
 			return
 		}
@@ -106,21 +114,9 @@ func TestFlappingProblems(t *testing.T) {
 	q.until(2 * time.Hour)
 	q.wants("10s: lb3 does not answer", "40s: lb3 answers again",
 		"10m10s: lb3 does not answer (10 times)", "10m40s: lb3 answers again", "30m10s: lb3 does not answer (10 times)")
-	if _, next := q.queue.takeDueAlerts(q.now); !next.IsZero() {
+	if next, ok := q.queue.nextDueAt(); ok {
 		t.Errorf("something is left for %v", next)
 	}
-}
-
-// TestLapsedProblemsAreDropped: after a change of leader the new leader reports the end of a problem.
-func TestLapsedProblemsAreDropped(t *testing.T) {
-	q := newQueueTest(t)
-	q.at(0, away(fsm.PhaseBegan))
-	q.at(5*time.Second, away(fsm.PhaseLapsed))
-	q.at(time.Minute, away(fsm.PhaseBegan))
-	q.at(2*time.Minute, away(fsm.PhaseLapsed))
-	q.at(3*time.Minute, away(fsm.PhaseBegan)) // it leads again: the same alert, so not yet
-	q.until(time.Hour)
-	q.wants("1m10s: lb3 does not answer", "11m10s: lb3 does not answer")
 }
 
 func TestOwnFaultAndItsEndAreSent(t *testing.T) {
@@ -169,7 +165,7 @@ func TestOldEntriesAreDeleted(t *testing.T) {
 	for i := range 1000 {
 		q.at(time.Duration(i)*time.Minute, moved("", fmt.Sprint(i)))
 	}
-	if n := len(q.queue); n > 11 {
+	if n := len(q.queue.states); n > 11 {
 		t.Errorf("%d entries after as many minutes as need 10", n)
 	}
 }
@@ -205,7 +201,7 @@ Sent by lb1 of cluster web; term 7, leader unknown.
 }
 
 func finding(code, member string, phase fsm.Phase) fsm.Event {
-	return fsm.Event{Kind: fsm.EventFinding, Finding: code, Subject: member, Phase: phase}
+	return fsm.Event{Kind: fsm.EventFinding, Finding: code, Subject: member, Phase: phase, Reason: "it has " + code}
 }
 
 func TestFindingsAreSentAfterFiveMinutes(t *testing.T) {
@@ -218,8 +214,8 @@ func TestFindingsAreSentAfterFiveMinutes(t *testing.T) {
 	q.at(time.Hour, finding("paused", "", fsm.PhaseOver))
 	q.at(2*time.Hour, finding("differs", "lb2", fsm.PhaseOver))
 	q.until(3 * time.Hour)
-	q.wants("5m0s: the cluster needs attention (paused)", "6m0s: lb2 needs attention (cannot_write)", "7m0s: lb2 needs attention (differs)",
-		"1h0m10s: a problem of the cluster is over (paused)", "2h0m10s: a problem of lb2 is over (differs)")
+	q.wants("5m0s: it has paused", "6m0s: lb2: it has cannot_write", "7m0s: lb2: it has differs",
+		"1h0m10s: resolved: it has paused", "2h0m10s: resolved: lb2: it has differs")
 }
 
 func TestOnlyALongGapRestartsTheTimeOfAFinding(t *testing.T) {
@@ -230,7 +226,7 @@ func TestOnlyALongGapRestartsTheTimeOfAFinding(t *testing.T) {
 			q.at(3*time.Minute, finding("backends", "lb2", phase))
 			q.at(3*time.Minute+gap, finding("backends", "lb2", fsm.PhaseBegan))
 			q.until(time.Hour)
-			if len(q.sent) != 1 || !strings.HasPrefix(q.sent[0], want+": lb2 needs attention") {
+			if len(q.sent) != 1 || !strings.HasPrefix(q.sent[0], want+": lb2: it has backends") {
 				t.Errorf("%s for %v: sent %q, want one alert after %s", phase, gap, q.sent, want)
 			}
 		}
@@ -249,7 +245,7 @@ func TestHiddenFindingIsNeitherSentNorOver(t *testing.T) {
 	q.at(2*time.Hour, finding("cannot_write", "lb2", fsm.PhaseHidden))
 	q.at(3*time.Hour, finding("cannot_write", "lb2", fsm.PhaseOver))
 	q.until(4 * time.Hour)
-	q.wants("5m0s: lb2 needs attention (cannot_write)", "3h0m10s: a problem of lb2 is over (cannot_write)")
+	q.wants("5m0s: lb2: it has cannot_write", "3h0m20s: resolved: lb2: it has cannot_write")
 }
 
 // TestOnlyFindingsHaveACode: the other kinds keep their keys.
@@ -263,4 +259,66 @@ func TestOnlyFindingsHaveACode(t *testing.T) {
 			t.Errorf("%s (%v), want the code %v", encoded, err, want)
 		}
 	}
+}
+
+// TestTitleOfAFindingIsItsPresentFact: the backend that is missing changes without an event.
+func TestTitleOfAFindingIsItsPresentFact(t *testing.T) {
+	q := newQueueTest(t)
+	q.at(0, finding("backends", "lb2", fsm.PhaseBegan))
+	healthy := q.status.Clone()
+	q.status.Warn(view.NewFinding(view.Backends, "lb2 cannot serve backend api").AddSentence("A further sentence").About("lb2"))
+	q.until(time.Hour)
+	q.status = healthy
+	q.at(time.Hour, finding("backends", "lb2", fsm.PhaseOver))
+	q.until(2 * time.Hour)
+	q.wants("5m0s: lb2 cannot serve backend api", "1h0m10s: resolved: lb2 cannot serve backend api")
+}
+
+func TestAHeldBackMoveIsSentOnlyWhileItIsTrue(t *testing.T) {
+	q := newQueueTest(t)
+	q.at(0, moved("lb1", "an election"))
+	q.at(time.Minute, moved("lb1", "an election"))
+	q.status.Addresses[0].Holder = "lb2"
+	q.until(10*time.Minute + time.Second)
+	q.at(10*time.Minute+time.Second, moved("lb1", "an election"))
+	q.until(time.Hour)
+	q.wants("0s: lb1 has taken 203.0.113.10 back", "10m1s: lb1 has taken 203.0.113.10 back (2 times)")
+}
+
+func TestARemovedMemberDoesNotAnswerAgain(t *testing.T) {
+	q := newQueueTest(t)
+	q.at(0, away(fsm.PhaseBegan))
+	q.at(time.Minute, away(fsm.PhaseOver))
+	q.status.Members = q.status.Members[:2]
+	q.until(time.Hour)
+	q.wants("10s: lb3 does not answer", "1m10s: lb3 is no longer a member")
+}
+
+// TestARestartedMemberGetsTimeToConfirmItsFindings: its daemon needs two runs of a check, which are 10 s apart.
+func TestARestartedMemberGetsTimeToConfirmItsFindings(t *testing.T) {
+	q := newQueueTest(t)
+	expires := func(at time.Duration, p fsm.Phase) {
+		q.at(at, fsm.Event{Kind: fsm.EventCertificate, Subject: "lb2", Phase: p})
+	}
+	expires(0, fsm.PhaseBegan)
+	expires(time.Hour, fsm.PhaseHidden)
+	expires(time.Hour+time.Minute, fsm.PhaseOver)
+	expires(time.Hour+time.Minute+12*time.Second, fsm.PhaseBegan)
+	q.until(2 * time.Hour)
+	q.wants("10s: a certificate on lb2 expires soon, or has expired")
+}
+
+func TestThreeOutagesAreSentAndTheRestCounted(t *testing.T) {
+	q := newQueueTest(t)
+	cutOff := func(at time.Duration, p fsm.Phase) {
+		q.at(at, fsm.Event{Kind: fsm.EventClientsCutOff, Subject: "203.0.113.10", Phase: p})
+	}
+	for i := range 6 {
+		cutOff(time.Duration(i)*time.Minute, fsm.PhaseBegan)
+		cutOff(time.Duration(i)*time.Minute+20*time.Second, fsm.PhaseOver)
+	}
+	q.until(time.Hour)
+	const began, over = ": clients do not reach 203.0.113.10", ": clients reach 203.0.113.10 again"
+	q.wants("10s"+began, "30s"+over, "1m10s"+began, "1m30s"+over, "2m10s"+began, "2m30s"+over,
+		"10m10s"+over+" (3 outages since the last alert) (3 times)")
 }

@@ -70,9 +70,12 @@ func (f Finding) repeatsCloudError(other Finding) bool {
 	return false
 }
 
-// IsCoveredByAlert reports whether the fault behind f causes another alert, so that f needs none.
+// IsCoveredByAlert reports whether f needs no alert: the fault behind it causes another one, or is expected during a drain.
 func (s Status) IsCoveredByAlert(f Finding) bool {
 	m, _ := s.Member(f.Member)
+	if m.State == StateDrained && f.Code == FailedCheck { // If the member still has clients, another finding says what they get.
+		return true
+	}
 	isSentAsRole := m.State == StateFault && !m.LacksAlerts && slices.Contains([]Code{FailedCheck, Ineligible, HolderDown, Damped}, f.Code)
 	isSentAsNoneEligible := f.Code == Unheld && !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible })
 	return isSentAsRole || isSentAsNoneEligible || slices.ContainsFunc(slices.Concat(s.Findings, s.Problems), f.sharesFaultWithAlert)

@@ -86,7 +86,7 @@ func (s Status) ListLeaderlessFaults() (faults []Finding) {
 	}
 	for _, m := range missing {
 		f := NewFinding(NoLeader, m.ID+" does not answer, and "+s.Self+" has no leader").About(m.ID)
-		if s.mayLackAddress() || (s.Holds(m) && m.ClientsFail) {
+		if s.MayLackAddress() || (s.Holds(m) && m.ClientsFail) {
 			f.Health = HealthDegraded
 		}
 		faults = append(faults, f)

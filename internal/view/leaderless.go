@@ -17,7 +17,7 @@ func (s Status) leaderlessFindings() []Finding {
 
 // leaderlessClientFindings returns why the clients of a holder that answers this node fail. That can be repaired without a leader.
 func (s Status) leaderlessClientFindings() (found []Finding) {
-	if s.mayLackAddress() || s.isOwnHoldUnconfirmed() {
+	if s.MayLackAddress() || s.isOwnHoldUnconfirmed() {
 		return nil
 	}
 	for _, ip := range s.Addresses {
@@ -149,7 +149,7 @@ var adviceSeeLog = remedy.Advise("read the log: %s", commandLog)
 // member that seems to serve.
 func (s Status) addLeaderlessOutlook(f Finding) Finding {
 	switch {
-	case s.mayLackAddress():
+	case s.MayLackAddress():
 		return f.AddSentence("%s", s.describeUnkeptAddresses()).withHealth(HealthDegraded)
 	case s.OnOwnNetwork():
 		f = f.AddSentence("%s", s.describeKeptAddresses())

@@ -148,7 +148,7 @@ var Meanings = map[Code]Meaning{
 	Other:               {Health: HealthWarning, Harm: NextFault},
 
 	HAProxyWouldFail: {Health: HealthWarning, Harm: NextStart, Doctor: DoctorObjects},
-	WouldNotStart:    {Health: HealthWarning, Harm: NextStart, Doctor: DoctorObjects, Alert: nextStartAlert},
+	WouldNotStart:    {Health: HealthWarning, Harm: NextStart, Doctor: DoctorObjects, Alert: nextStartAlert, HiddenBy: []Code{ReloadFailed}},
 	UnitDisabled:     {Health: HealthWarning, Harm: NextStart, Doctor: DoctorWarns, Alert: nextStartAlert},
 	ReloadFailed:     {Health: HealthWarning, Harm: NextStart},
 	CannotAlert:      {Health: HealthWarning, Harm: NextStart},

@@ -193,7 +193,7 @@ func (s Status) SeenFrom(own Status) Status {
 	s.Raft.Elections = own.Raft.Elections
 	// The leader takes a few seconds to learn what a reload has changed, and a script may ask at once.
 	followsReload := func(f Finding) bool {
-		return f.Member == own.Self && (f.Code == ReloadFailed || f.Code == MemberCertificate)
+		return f.Member == own.Self && (f.Code == ReloadFailed || f.Code == WouldNotStart || f.Code == MemberCertificate)
 	}
 	for _, old := range slices.Clone(s.Problems) {
 		if followsReload(old) {

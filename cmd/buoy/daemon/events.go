@@ -3,6 +3,8 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"os"
+	"time"
 
 	"github.com/buoy-lb/buoy/cluster"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
@@ -23,6 +25,18 @@ func (p *parts) notifyIdentity() notify.Identity {
 	return notify.Identity{
 		Cluster: p.cfg.Cluster, Node: p.cfg.Node.ID, Instance: p.node.Status().Node.Instance, FloatingIPs: p.cfg.FloatingIPs,
 	}
+}
+
+// findLastRun returns when a daemon last wrote to the data directory, which it does every datadir.WatchInterval. It returns the zero
+// time if that is not known.
+func findLastRun(dataDir string) (last time.Time) {
+	entries, _ := os.ReadDir(dataDir) // datadir.Open reports the errors.
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil && info.Mode().IsRegular() && info.ModTime().After(last) {
+			last = info.ModTime()
+		}
+	}
+	return last
 }
 
 // stopEvent returns the event that says that the daemon stops. ok is false during a restart, which sends no event.

@@ -17,8 +17,7 @@ func (p *parts) newNextStartCheck() *hostCheck {
 
 func (p *parts) findNextStartFaults(ctx context.Context) (found []view.Finding) {
 	cfg := p.current.Load()
-	// A reload that has failed has a warning of its own.
-	if err := p.checkFilesOnDisk(); err != nil && p.reloader.warning.Load() == nil {
+	if err := p.checkFilesOnDisk(); err != nil {
 		found = append(found, hostcheck.DescribeFailingStart(cfg.Node.ID, err))
 	}
 	if detectShellEnv().unit == "" { // The units on this machine may belong to another daemon.

@@ -100,6 +100,9 @@ func (p *parts) reloadAndReport() reloadResult {
 	}
 	p.log.Info("configuration reloaded", "changed", cmp.Or(strings.Join(changed, ", "), "no key"))
 	p.reloader.warning.Store(nil)
+	for _, c := range p.hostChecks {
+		c.dropFindings(view.WouldNotStart) // The reload has read the same files, and the next run may be seconds away.
+	}
 	p.reloader.level.set(p.cfg.Log) // The level changes last, because a higher level would hide the message above.
 	return reloadResult{changed: changed}
 }

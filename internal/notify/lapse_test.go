@@ -1,0 +1,82 @@
+package notify
+
+import (
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// showLeader makes the status that of a new leader, or of none. lb3Answers says what it knows of lb3.
+func (q *queueTest) showLeader(at time.Duration, leader string, lb3Answers bool) {
+	q.until(at)
+	q.status = sampleStatus("digitalocean", "healthy")
+	q.status.Raft.Leader, q.status.Raft.Term = leader, uint64(at)
+	if !lb3Answers {
+		q.status.Members[2].State = view.StateUnreachable
+		q.status.Warn(q.status.UnansweredFinding("lb3"))
+	}
+}
+
+// newLapseTest returns a queue whose node has sent that lb3 is lost, and has no leader from the first minute on.
+func newLapseTest(t *testing.T) *queueTest {
+	q := newQueueTest(t)
+	q.at(0, away(fsm.PhaseBegan))
+	q.showLeader(time.Minute, "", true)
+	q.at(time.Minute, away(fsm.PhaseLapsed))
+	return q
+}
+
+func TestAnAlertOutlastsAnElectionThatItsSenderWins(t *testing.T) {
+	q := newLapseTest(t)
+	q.showLeader(2*time.Minute, "lb1", false)
+	q.at(2*time.Minute, away(fsm.PhaseBegan))
+	q.showLeader(3*time.Minute, "lb1", true)
+	q.at(3*time.Minute, away(fsm.PhaseOver))
+	q.until(time.Hour)
+	q.wants("10s: lb3 does not answer", "3m10s: lb3 answers again")
+}
+
+func TestAProblemThatEndsWithoutALeaderGetsItsEnd(t *testing.T) {
+	for _, leader := range []string{"lb1", "lb2"} {
+		q := newLapseTest(t)
+		q.showLeader(5*time.Minute, leader, true)
+		q.until(time.Hour)
+		q.wants("10s: lb3 does not answer", "5m20s: lb3 answers again")
+	}
+}
+
+func TestAProblemIsLeftToTheLeaderThatHasSentIt(t *testing.T) {
+	for leaderLacksAlerts, want := range map[bool][]string{
+		false: {"10s: lb3 does not answer"},
+		true:  {"10s: lb3 does not answer", "5m20s: lb3 answers again"},
+	} {
+		q := newLapseTest(t)
+		q.showLeader(2*time.Minute, "lb2", false)
+		q.status.Members[1].LacksAlerts = leaderLacksAlerts
+		q.showLeader(5*time.Minute, "lb2", true)
+		q.until(time.Hour)
+		q.wants(want...)
+	}
+}
+
+// TestAFindingThatTheNextLeaderHasNotSentGetsItsEnd: the next leader counts the five minutes from the start.
+func TestAFindingThatTheNextLeaderHasNotSentGetsItsEnd(t *testing.T) {
+	q := newQueueTest(t)
+	q.at(0, finding("paused", "", fsm.PhaseBegan))
+	q.showLeader(time.Hour, "lb2", true)
+	q.status.Warn(view.NewFinding(view.Paused, "paused"))
+	q.at(time.Hour, finding("paused", "", fsm.PhaseLapsed))
+	q.showLeader(time.Hour+4*time.Minute, "lb2", true)
+	q.until(2 * time.Hour)
+	q.wants("5m0s: it has paused", "1h4m20s: resolved: it has paused")
+}
+
+func TestALapsedProblemWithoutAnAlertNeedsNone(t *testing.T) {
+	q := newQueueTest(t)
+	q.at(0, away(fsm.PhaseBegan))
+	q.at(5*time.Second, away(fsm.PhaseLapsed))
+	q.until(time.Hour)
+	q.wants()
+}

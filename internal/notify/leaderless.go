@@ -1,0 +1,93 @@
+package notify
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// On an own network, the holder drops the address when it has no majority. No leader can report that, so each node does, as the
+// finding view.NoLeader. Its alert takes the place of the one about the node's FAULT, and has the same kind.
+
+// leaderlessKey is the key of that alert.
+var leaderlessKey = alertKey{kind: fsm.EventFinding, finding: string(view.NoLeader)}
+
+// isLeaderless reports whether e is about that finding. Its From is the last holder.
+func isLeaderless(e fsm.Event) bool {
+	return e.Kind == leaderlessKey.kind && e.Finding == leaderlessKey.finding
+}
+
+// asRoleEvent returns e as the event about the node's state that it stands for.
+func asRoleEvent(e fsm.Event) fsm.Event {
+	e.Kind, e.Phase, e.Finding, e.Subject, e.From = fsm.EventRole, "", "", "", ""
+	return e
+}
+
+// isLeaderless reports whether this node has no leader now, and may have lost the address for that reason.
+func (q *alertQueue) isLeaderless() bool {
+	x := q.states[leaderlessKey]
+	return x != nil && x.active
+}
+
+// endLeaderlessOutage makes the end of the outage due, because this node has taken the address at now. If the next outage follows
+// within settleTime, it still gets alerts of its own. downSince is zero unless the outage began before this daemon started.
+func (q *alertQueue) endLeaderlessOutage(downSince, now time.Time) {
+	x := q.states[leaderlessKey]
+	if x == nil || x.active || !x.endDueAt.After(now) {
+		return
+	}
+	x.changedAt, x.endDueAt = now, now
+	if !downSince.IsZero() {
+		x.since = downSince
+	}
+}
+
+// daemonStart finds out whether an address was on no machine while this daemon did not run, as after a power cut of all machines.
+// That is so if the daemon takes the address back from itself as soon as there is a leader.
+type daemonStart struct {
+	lastRunAt time.Time // when the previous daemon last ran, to within settleTime; zero if that is not known
+	leaderAt  time.Time // when this daemon first had a leader
+}
+
+// recordEvent records e. If e is such a move, it returns since when the address was lost.
+func (d *daemonStart) recordEvent(e fsm.Event, now time.Time) (downSince time.Time) {
+	if d.leaderAt.IsZero() && e.Leader != "" {
+		d.leaderAt = now
+	}
+	isTakenBack := e.Kind == fsm.EventMoved && e.From == e.Leader // On an own network, only the leader takes an address.
+	if isTakenBack && now.Sub(d.leaderAt) < settleTime && d.leaderAt.Sub(d.lastRunAt) >= 2*settleTime {
+		return d.lastRunAt
+	}
+	return time.Time{}
+}
+
+// describeLeaderless returns what the lack of a leader means for the addresses, in one clause.
+func (id Identity) describeLeaderless(a alert) string {
+	switch a.loss.Kind {
+	case view.LossCertain:
+		return "no machine has " + a.loss.Addresses
+	case view.LossGivenUp:
+		return id.Node + " has given up " + a.loss.Addresses
+	case view.LossPossible:
+		return id.Node + " is in FAULT, and cannot tell whether a machine has " + a.loss.Addresses
+	default:
+		return id.Node + " is in FAULT"
+	}
+}
+
+// describeLeaderlessEnd returns which member has the addresses now, and how long this node was without a leader, in one clause.
+func (id Identity) describeLeaderlessEnd(a alert) string {
+	length := a.until.Sub(a.since).Round(time.Second)
+	holder, addresses := a.status.NameConfirmedHolder()
+	switch {
+	case holder == "":
+		return fmt.Sprintf("%s was without a leader for %v", id.Node, length)
+	case a.loss.Kind == view.LossCertain:
+		return fmt.Sprintf("%s has %s, after an outage of %v", holder, addresses, length)
+	case holder == id.Node && a.event.From == id.Node && (a.loss.Kind == view.LossGivenUp || a.outages > 0):
+		return fmt.Sprintf("%s has %s again, after %v without it", holder, addresses, length)
+	}
+	return fmt.Sprintf("%s has a leader again after %v, and %s has %s", id.Node, length, holder, addresses)
+}

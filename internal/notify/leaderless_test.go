@@ -1,0 +1,157 @@
+package notify
+
+import (
+	"testing"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// grace is how long a node waits for an election before it reports that it has no leader.
+const grace = 3 * time.Second
+
+// leaderless returns the event about an outage of the address that holder has had.
+func leaderless(holder string, phase fsm.Phase, state fsm.VRRP) fsm.Event {
+	return fsm.Event{Kind: fsm.EventFinding, Finding: string(view.NoLeader), Subject: "lb1", From: holder, Phase: phase, State: state}
+}
+
+func takenBack() fsm.Event {
+	e := moved("lb1", "an election")
+	e.Leader = "lb1"
+	return e
+}
+
+// loseMajority plays the beginning of an outage, as cluster/events reports it. change may alter the status, in which the daemons of
+// the other members are known to have stopped.
+func (q *queueTest) loseMajority(at time.Duration, holder string, change func(*view.Status)) {
+	q.until(at + grace)
+	q.status = sampleStatus("layer2", "no leader")
+	q.status.Addresses[0].Holder = holder
+	for i := range q.status.Members {
+		q.status.Members[i].Silence = ""
+	}
+	if change != nil {
+		change(&q.status)
+	}
+	began := leaderless(holder, fsm.PhaseBegan, fsm.VRRPFault)
+	began.At = q.begin.Add(at)
+	q.queue.recordEvent(began, q.now)
+	q.at(at+grace, role(fsm.VRRPFault))
+}
+
+// regainAddress plays the end of an outage in which lb1 was the holder.
+func (q *queueTest) regainAddress(at time.Duration) {
+	q.at(at, leaderless("lb1", fsm.PhaseOver, fsm.VRRPBackup))
+	q.status = sampleStatus("layer2", "healthy")
+	q.at(at, role(fsm.VRRPBackup))
+	q.at(at, takenBack())
+}
+
+func silenceOthers(s *view.Status) {
+	s.Members[1].Silence, s.Members[2].Silence = view.SilenceOfMachine, view.SilenceOfMachine
+}
+
+func TestTitleSaysWhatIsKnownOfTheAddress(t *testing.T) {
+	keptBy := func(holder string) func(*view.Status) {
+		return func(s *view.Status) { s.Addresses[0].Holder, s.Addresses[0].Kept = holder, true }
+	}
+	for name, tc := range map[string]struct {
+		holder string
+		change func(*view.Status)
+		want   string
+	}{
+		"the holder knows":             {"lb1", nil, "no machine has 203.0.113.10"},
+		"a standby knows":              {"lb2", nil, "no machine has 203.0.113.10"},
+		"a witness knows":              {"", func(s *view.Status) { s.Addresses = nil }, "no machine has the address"},
+		"the others may have a leader": {"lb1", silenceOthers, "lb1 has given up 203.0.113.10"},
+		"the others have a leader":     {"lb1", func(s *view.Status) { s.Others = &view.Status{} }, "lb1 has given up 203.0.113.10"},
+		"another member has taken it":  {"lb1", keptBy("lb2"), "lb1 has given up 203.0.113.10"},
+		"a standby may be cut off":     {"lb2", silenceOthers, "lb1 is in FAULT, and cannot tell whether a machine has 203.0.113.10"},
+		"the holder keeps it":          {"lb2", keptBy("lb2"), "lb1 is in FAULT"},
+		"keepalived has it here":       {"lb1", keptBy("lb1"), "lb1 is in FAULT"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			q := newQueueTest(t)
+			q.loseMajority(0, tc.holder, tc.change)
+			q.until(time.Hour)
+			q.wants("10s: " + tc.want)
+		})
+	}
+}
+
+// TestEachOutageIsSent has outages that are only 5 s apart.
+func TestEachOutageIsSent(t *testing.T) {
+	q := newQueueTest(t)
+	for i := range 5 {
+		at := time.Duration(i) * 25 * time.Second
+		q.loseMajority(at, "lb1", nil)
+		q.regainAddress(at + 20*time.Second)
+	}
+	q.until(time.Hour)
+	const began, over = ": no machine has 203.0.113.10", ": lb1 has 203.0.113.10, after an outage of 20s"
+	q.wants("10s"+began, "20s"+over, "20s: lb1 has taken 203.0.113.10 back", "35s"+began, "45s"+over, "53s"+began, "1m10s"+over,
+		"10m10s: lb1 has 203.0.113.10 again, after 20s without it (2 outages since the last alert) (2 times)",
+		"10m20s: lb1 has taken 203.0.113.10 back (4 times)")
+}
+
+func TestAShortOutageIsOnlyAMove(t *testing.T) {
+	q := newQueueTest(t)
+	q.loseMajority(0, "lb1", nil)
+	q.regainAddress(9 * time.Second)
+	q.until(time.Hour)
+	q.wants("9s: lb1 has taken 203.0.113.10 back")
+}
+
+func TestAnIsolatedHolderReportsNoOutage(t *testing.T) {
+	q := newQueueTest(t)
+	q.loseMajority(0, "lb1", silenceOthers)
+	q.at(time.Minute, leaderless("lb1", fsm.PhaseOver, fsm.VRRPBackup))
+	q.status = sampleStatus("layer2", "healthy")
+	q.status.Addresses[0].Holder = "lb2"
+	q.until(time.Hour)
+	q.wants("10s: lb1 has given up 203.0.113.10", "1m10s: lb1 has a leader again after 1m0s, and lb2 has 203.0.113.10")
+}
+
+func TestAFaultAndAnOutageDoNotHideEachOther(t *testing.T) {
+	q := newQueueTest(t)
+	q.at(0, role(fsm.VRRPFault))
+	q.loseMajority(time.Minute, "lb2", nil)
+	q.until(time.Hour)
+	q.wants("10s: lb1 is in FAULT", "1m10s: no machine has 203.0.113.10")
+
+	q = newQueueTest(t)
+	q.loseMajority(0, "lb2", nil)
+	q.at(time.Minute, leaderless("lb2", fsm.PhaseOver, fsm.VRRPFault)) // HAProxy has failed meanwhile.
+	q.until(time.Hour)
+	q.wants("10s: no machine has 203.0.113.10", "1m10s: lb1 was without a leader for 1m0s", "1m10s: lb1 is in FAULT")
+}
+
+func TestAnOutageHasTheKeysOfARoleAlert(t *testing.T) {
+	m := testIdentity.newMessage(alert{event: leaderless("lb1", fsm.PhaseBegan, fsm.VRRPFault)})
+	if m.Kind != "role" || m.State != "FAULT" || m.Code+m.Subject+m.From != "" {
+		t.Errorf("%+v", m)
+	}
+}
+
+func TestAPowerCutOfAllMachinesIsAnOutage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		provider       string
+		offFor, moveAt time.Duration
+		want           string
+	}{
+		"a power cut":       {"layer2", 5 * time.Minute, time.Second, "1s: lb1 has taken 203.0.113.10 back, after an outage of about 5m1s"},
+		"a restart":         {"layer2", 12 * time.Second, time.Second, "1s: lb1 has taken 203.0.113.10 back"},
+		"a later election":  {"layer2", 5 * time.Minute, time.Minute, "1m0s: lb1 has taken 203.0.113.10 back"},
+		"a program's claim": {"command", 5 * time.Minute, time.Second, "1s: lb1 has taken 203.0.113.10 back"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			q := newQueueTest(t)
+			q.status = sampleStatus(tc.provider, "healthy")
+			q.queue.start.lastRunAt = q.begin.Add(-tc.offFor)
+			q.at(0, role(fsm.VRRPBackup))
+			q.at(tc.moveAt, takenBack())
+			q.wants(tc.want)
+		})
+	}
+}
