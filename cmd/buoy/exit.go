@@ -15,11 +15,11 @@ import (
 	"github.com/buoy-lb/buoy/cluster"
 	"github.com/buoy-lb/buoy/cmd/buoy/bridge"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
-	"github.com/buoy-lb/buoy/cmd/buoy/config/keepalived"
 	"github.com/buoy-lb/buoy/cmd/buoy/daemon"
 	"github.com/buoy-lb/buoy/internal/notify"
 	"github.com/buoy-lb/buoy/internal/textfile"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 // The exit codes of all commands.
@@ -96,7 +96,7 @@ func exitCode(err error) int {
 		return exitOK
 	case isError[*usageError](err), isError[*config.Error](err), isError[*textfile.Error](err),
 		isError[*command.ProgramError](err), isError[*layer2.SetupError](err), isError[*notify.Error](err),
-		isError[*bridge.SetupError](err), isError[*keepalived.Error](err), isError[*reloadError](err):
+		isError[*bridge.SetupError](err), isError[*vrrpconf.Error](err), isError[*reloadError](err):
 		return exitUsage
 	case errors.Is(err, cluster.ErrCannotCommit):
 		return exitWedged

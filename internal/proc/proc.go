@@ -20,7 +20,10 @@ type Process string
 func Of(pid int) Process { return Process("/proc/" + strconv.Itoa(pid)) }
 
 // All returns the processes that this process may see.
-func All() []Process { return listProcessDirs("/proc") }
+func All() []Process { return AllBelow("") }
+
+// AllBelow is All for a /proc in the folder root, which is "" except in tests.
+func AllBelow(root string) []Process { return listProcessDirs(root + "/proc") }
 
 // Threads returns the threads of the process.
 func (p Process) Threads() []Process { return listProcessDirs(string(p) + "/task") }

@@ -1,99 +1,87 @@
-// Package vrrp finds out whether a keepalived on this machine manages a floating IP. It needs no privileges.
+// Package vrrp finds out whether a keepalived on this machine manages a floating IP. It needs no privileges. The parameter root is ""
+// except in tests.
 package vrrp
 
 import (
-	"errors"
-	"io/fs"
 	"net/netip"
 	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
+	"strings"
+	"time"
 
-	"github.com/buoy-lb/buoy/internal/proc"
 	"github.com/buoy-lb/buoy/internal/textfile"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
-const (
-	// ConfigPath is keepalived's configuration.
-	ConfigPath = "/etc/keepalived/keepalived.conf"
-	// ListPath is where setup lists the addresses that it has found in keepalived's configuration, which often only root may read.
-	ListPath = "/etc/buoy/keepalived-ips"
-	// maxIncludeDepth ends a circle of includes.
-	maxIncludeDepth = 3
-)
+// ListPath is where setup lists the addresses that keepalived moves. Unlike the daemon, setup may read all of keepalived's files, and
+// reads its scripts too.
+const ListPath = "/etc/buoy/keepalived-ips"
 
-var (
-	commentPattern = regexp.MustCompile(`[#!].*`)
-	includePattern = regexp.MustCompile(`\binclude[rmwba]?\s+"?([^\s"]+)`)
-	// movedPattern matches where an address that keepalived moves may stand: in its blocks, in a script's arguments, or in a variable.
-	movedPattern = regexp.MustCompile(`virtual_ipaddress\w*\s*\{(\$\{\w+\}|[^}])*|\bnotify\w*\s.*|\$\w+=.*`)
-	ipPattern    = regexp.MustCompile(`[0-9a-fA-F.:]+`)
-)
-
-// KeepalivedRuns reports whether keepalived runs on this machine. One in a container does not count: it has another configuration.
-func KeepalivedRuns() bool {
-	return slices.ContainsFunc(proc.All(), func(p proc.Process) bool { return p.Runs("keepalived") && !p.IsInContainer() })
-}
-
-// KeepalivedIsEnabled reports whether the next boot starts keepalived. A removed or masked unit keeps the link that enables it. root
-// is "" except in tests.
-func KeepalivedIsEnabled(root string) bool {
-	_, err := os.Stat(root + "/etc/systemd/system/multi-user.target.wants/keepalived.service")
-	mask, _ := os.Readlink(root + "/etc/systemd/system/keepalived.service")
-	return err == nil && mask != os.DevNull
-}
+// KeepalivedRuns reports whether keepalived runs on this machine.
+func KeepalivedRuns() bool { return len(FindRunning("")) > 0 }
 
 // KeepalivedManages reports whether keepalived runs, and may move ip.
-func KeepalivedManages(ip netip.Addr) bool { return isListedOrConfigured(ip) && KeepalivedRuns() }
+func KeepalivedManages(ip netip.Addr) bool { return mayAnyMove("", FindRunning(""), ip) }
 
 // KeepalivedMayAdd reports whether keepalived may move ip, now or when it has been started again.
-func KeepalivedMayAdd(ip netip.Addr) bool {
-	return isListedOrConfigured(ip) && (KeepalivedIsEnabled("") || KeepalivedRuns())
+func KeepalivedMayAdd(ip netip.Addr) bool { return mayAnyMove("", findRunningOrEnabled(""), ip) }
+
+// mayAnyMove reports whether one of all may move ip. Setup's list counts until the daemon has understood a newer configuration, because
+// the daemon must start wherever setup has accepted the configuration.
+func mayAnyMove(root string, all []Keepalived, ip netip.Addr) bool {
+	return slices.ContainsFunc(all, func(k Keepalived) bool {
+		config, list := k.readConfig(root), readList(root)
+		isListReplaced := config.isComplete && config.changedAt.After(list.changedAt)
+		return slices.Contains(config.ips, ip) || (slices.Contains(list.ips, ip) && !isListReplaced)
+	})
 }
 
-// isListedOrConfigured reports whether keepalived would move ip if it ran. Setup's list counts in any case, because setup understands
-// more of keepalived's syntax, and the daemon must start wherever setup has accepted the configuration.
-func isListedOrConfigured(ip netip.Addr) bool {
-	list, _ := textfile.Read(ListPath, textfile.MaxKeepalived) // Without a list, only the configuration counts.
-	return mentions(list, ip) || IsConfigured("", ip)
-}
-
-// IsConfigured reports whether keepalived's configuration is known to move ip. If it is not readable, setup's list stands in for it
-// until it is changed. root is "" except in tests.
-func IsConfigured(root string, ip netip.Addr) bool {
-	text, err := readWithIncludes(root+ConfigPath, maxIncludeDepth)
-	text = slices.Concat(movedPattern.FindAll(text, -1)...)
-	config, configErr := os.Stat(root + ConfigPath)
-	list, listErr := os.Stat(root + ListPath)
-	if errors.Is(err, fs.ErrPermission) && listErr == nil && (configErr != nil || list.ModTime().After(config.ModTime())) {
-		text, _ = textfile.Read(root+ListPath, textfile.MaxKeepalived) // After an error, no address is known.
+// FindCompetitor returns a keepalived that runs or is enabled, and the first of ips that it is known to move. Setup's list counts only
+// while it is newer than the configuration, because a false warning would never end.
+func FindCompetitor(root string, ips []netip.Addr) (competitor Keepalived, ip netip.Addr, found bool) {
+	for _, k := range findRunningOrEnabled(root) {
+		config := k.readConfig(root)
+		if list := readList(root); list.changedAt.After(config.changedAt) {
+			config.ips = append(config.ips, list.ips...)
+		}
+		if i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return slices.Contains(config.ips, ip) }); i >= 0 {
+			return k, ips[i], true
+		}
 	}
-	return mentions(text, ip)
+	return Keepalived{}, netip.Addr{}, false
 }
 
-// mentions reports whether text contains ip, in any spelling.
-func mentions(text []byte, ip netip.Addr) bool {
-	return slices.ContainsFunc(ipPattern.FindAll(text, -1), func(word []byte) bool {
-		found, err := netip.ParseAddr(string(word))
-		return err == nil && found == ip
-	})
+// movedIPs is what keepalived's configuration or setup's list says.
+type movedIPs struct {
+	ips        []netip.Addr
+	changedAt  time.Time // zero if that is not known
+	isComplete bool      // all files were read and understood
 }
 
-// readWithIncludes returns the text of a file without comments, and with the included files in place of their lines.
-func readWithIncludes(path string, depth int) ([]byte, error) {
-	text, err := textfile.Read(path, textfile.MaxKeepalived)
-	text = includePattern.ReplaceAllFunc(commentPattern.ReplaceAll(text, nil), func(line []byte) (all []byte) {
-		pattern := string(includePattern.FindSubmatch(line)[1])
-		if !filepath.IsAbs(pattern) {
-			pattern = filepath.Join(filepath.Dir(path), pattern)
+// readConfig returns the addresses that the configuration of k shows to this process.
+func (k Keepalived) readConfig(root string) movedIPs {
+	if k.Config == "" {
+		return movedIPs{}
+	}
+	file, err := vrrpconf.Parse(root+k.Config, k.Host)
+	if err != nil { // Setup's list stands in for it.
+		return movedIPs{changedAt: file.ChangedAt}
+	}
+	return movedIPs{ips: file.ListMovedIPs(), changedAt: file.ChangedAt, isComplete: !file.IsPartial}
+}
+
+// readList returns setup's list, which has the form [192.0.2.1 2001:db8::1]. It is empty if there is none.
+func readList(root string) (list movedIPs) {
+	info, err := os.Stat(root + ListPath)
+	if err != nil {
+		return list
+	}
+	text, _ := textfile.Read(root+ListPath, textfile.MaxKeepalived) // After an error, no address is known.
+	for _, word := range strings.Fields(string(text)) {
+		if ip, ok := vrrpconf.ParseIP(strings.Trim(word, "[]")); ok {
+			list.ips = append(list.ips, ip)
 		}
-		files, _ := filepath.Glob(pattern) // An invalid pattern matches no file.
-		for i := 0; i < len(files) && depth > 0; i++ {
-			included, includeErr := readWithIncludes(files[i], depth-1)
-			all, err = slices.Concat(all, []byte("\n"), included), errors.Join(err, includeErr)
-		}
-		return all
-	})
-	return text, err
+	}
+	list.changedAt = info.ModTime()
+	return list
 }

@@ -1,12 +1,11 @@
 package config
 
 import (
-	"errors"
 	"path"
-	"strings"
-	"unicode"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"github.com/buoy-lb/buoy/internal/program"
 )
 
 const argvAllowed = `[/absolute/path/of/the/program, argument, ...], or the same as one text with spaces; it runs without a shell`
@@ -26,7 +25,7 @@ func (s *section) readArgv(key string) (argv []string) {
 		})
 	case *ast.StringNode:
 		var err error
-		argv, err = SplitCommand(n.Value)
+		argv, err = program.Split(n.Value)
 		if err != nil {
 			s.addProblem(findPosition(n), "%s: found %s: %v; allowed: %s", s.qualifyKey(key), describeNode(n), err, argvAllowed)
 		}
@@ -37,42 +36,4 @@ func (s *section) readArgv(key string) (argv []string) {
 		s.addProblem(s.findKeyPosition(key), "%s: found %q; allowed: %s", s.qualifyKey(key), argv, argvAllowed)
 	}
 	return argv
-}
-
-// SplitCommand splits a line at its spaces, except within '...' and "...". Outside of '...', a backslash escapes the
-// next character. No other character has a meaning, because there is no shell.
-func SplitCommand(line string) (argv []string, err error) {
-	var word strings.Builder
-	var quote rune   // the open quotation mark, or 0
-	inside := false  // within a word
-	literal := false // after a backslash
-	for _, r := range line {
-		switch {
-		case literal:
-			word.WriteRune(r)
-			literal = false
-		case r == '\\' && quote != '\'':
-			literal, inside = true, true
-		case quote != 0 && r == quote:
-			quote = 0
-		case quote == 0 && (r == '"' || r == '\''):
-			quote, inside = r, true
-		case quote == 0 && unicode.IsSpace(r):
-			if inside {
-				argv = append(argv, word.String())
-			}
-			word.Reset()
-			inside = false
-		default:
-			word.WriteRune(r)
-			inside = true
-		}
-	}
-	if literal || quote != 0 {
-		return nil, errors.New("a quotation mark is not closed")
-	}
-	if inside {
-		argv = append(argv, word.String())
-	}
-	return argv, nil
 }

@@ -209,28 +209,6 @@ func TestAlertsFromACredential(t *testing.T) {
 	}
 }
 
-// A command that is one text is split like in keepalived, and never by a shell.
-func TestCommandsInOneText(t *testing.T) {
-	for line, want := range map[string][]string{
-		"":                              nil,
-		" \t ":                          nil,
-		"/bin/x":                        {"/bin/x"},
-		"  /bin/x  a\tb ":               {"/bin/x", "a", "b"},
-		`/bin/x "a b" 'c "d"' ""`:       {"/bin/x", "a b", `c "d"`, ""},
-		`/bin/x a"b c"d\ e "\"" '\'`:    {"/bin/x", "ab cd e", `"`, `\`},
-		"/bin/x $HOME | y > z && `w` ;": {"/bin/x", "$HOME", "|", "y", ">", "z", "&&", "`w`", ";"},
-	} {
-		if got, err := SplitCommand(line); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: %q, %v, want %q", line, got, err, want)
-		}
-	}
-	for _, line := range []string{`/bin/x "a`, `/bin/x 'a`, `/bin/x a\`} {
-		if got, err := SplitCommand(line); err == nil {
-			t.Errorf("%s: %q", line, got)
-		}
-	}
-}
-
 func TestCommandProvider(t *testing.T) {
 	c := mustParse(t, strings.Replace(minimal, "{digitalocean: {}}", `{command: {claim: [/bin/a, "{ip}"], holder: [/bin/h], timeout: 1s, verify_interval: 5s}}`, 1))
 	want := Provider{Kind: "command", VerifyInterval: 5 * time.Second, Command: &Command{

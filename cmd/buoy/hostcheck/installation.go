@@ -1,6 +1,7 @@
 package hostcheck
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -81,13 +82,19 @@ func StoppedBridge(member string) view.Finding {
 // FindForgottenKeepalived returns a finding if keepalived would compete with buoy for a floating IP on the machine of member, now or
 // after a reboot. During a pause, keepalived may be in charge, and only a member with a leader knows of a pause. root is "" except in tests.
 func FindForgottenKeepalived(root, member string, status view.Status) []view.Finding {
-	i := slices.IndexFunc(status.Addresses, func(a view.Address) bool { return vrrp.IsConfigured(root, a.IP) })
-	mayBePaused := status.Paused != nil || status.Raft.Leader == "" || status.ReplaysLog
-	if i < 0 || mayBePaused || (!vrrp.KeepalivedIsEnabled(root) && !vrrp.KeepalivedRuns()) {
+	if status.Paused != nil || status.Raft.Leader == "" || status.ReplaysLog {
 		return nil
 	}
-	f := view.NewSharedFinding(view.Keepalived, member, "keepalived is running or enabled on {subject}, and its configuration has %s too", status.Addresses[i].IP)
-	return []view.Finding{f.Advise("turn it off there: %s", remedy.Command("sudo systemctl disable --now keepalived"))}
+	var ips []netip.Addr
+	for _, a := range status.Addresses {
+		ips = append(ips, a.IP)
+	}
+	k, ip, found := vrrp.FindCompetitor(root, ips)
+	if !found {
+		return nil
+	}
+	f := view.NewSharedFinding(view.Keepalived, member, "keepalived is running or enabled on {subject}, and its configuration has %s too", ip)
+	return []view.Finding{f.Advise("turn it off there: %s", remedy.Commandf("sudo systemctl disable --now %s", cmp.Or(k.Unit, vrrp.UsualUnit)))}
 }
 
 // HAProxyHost returns this machine's addresses in the form that package haproxycfg takes.

@@ -19,22 +19,13 @@ func TestFindForgottenKeepalived(t *testing.T) {
 		conf, included              string
 		isPaused, lacksLeader, want bool
 	}{
-		"the floating IP":         {conf: instance, want: true},
-		"a pause":                 {conf: instance, isPaused: true},
-		"no leader yet":           {conf: instance, lacksLeader: true},
-		"only a check's URL":      {conf: "vrrp_script site {\n script \"curl http://10.0.0.100/\"\n}\nvrrp_instance DB {\n virtual_ipaddress { 10.0.0.9 }\n}"},
-		"a variable":              {conf: "$VIP=10.0.0.100\nvrrp_instance VI_1 {\n virtual_ipaddress {\n $VIP\n }\n}", want: true},
-		"an include in the block": {conf: "virtual_ipaddress {\n include conf.d/*\n}", included: "10.0.0.100", want: true},
-		"another address":         {conf: "vrrp_instance VI_1 {\n virtual_ipaddress { 10.0.0.10 110.0.0.100 }\n}"},
-		"a comment":               {conf: "vrrp_instance VI_1 {\n # 10.0.0.100\n ! 10.0.0.100\n}"},
-		"another spelling":        {conf: "vrrp_instance VI_1 {\r\n virtual_ipaddress { FD00:0::0100/64 }\r\n}", want: true},
-		"a script's argument":     {conf: `vrrp_instance VI_1 { notify_master "/assign-ip 10.0.0.100" }`, want: true},
-		"only a virtual server":   {conf: "virtual_server 10.0.0.100 80 {\n}"},
-		"a variable in braces":    {conf: "virtual_ipaddress {\n 10.0.0.9 dev ${IF}\n 10.0.0.100 dev ${IF}\n}", want: true},
-		"an include for a host":   {conf: "@lb1 include conf.d/*.conf", included: instance, want: true},
-		"an include":              {conf: "include conf.d/*.conf", included: instance, want: true},
-		"a circle of includes":    {conf: "include conf.d/*.conf", included: "include *.conf\n" + instance, want: true},
-		"a file beside it":        {conf: "# include conf.d/*.conf\nvrrp_instance VI_2 {\n}", included: instance},
+		"the floating IP":  {conf: instance, want: true},
+		"a pause":          {conf: instance, isPaused: true},
+		"no leader yet":    {conf: instance, lacksLeader: true},
+		"another address":  {conf: "vrrp_instance VI_1 {\n virtual_ipaddress { 10.0.0.10 110.0.0.100 }\n}"},
+		"another spelling": {conf: "vrrp_instance VI_1 {\r\n virtual_ipaddress { FD00:0::0100/64 }\r\n}", want: true},
+		"an include":       {conf: "include conf.d/*.conf", included: instance, want: true},
+		"a file beside it": {conf: "# include conf.d/*.conf\nvrrp_instance VI_2 {\n}", included: instance},
 	} {
 		root := t.TempDir()
 		for path, text := range map[string]string{

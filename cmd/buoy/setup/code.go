@@ -17,7 +17,7 @@ func (s *Setup) readCodeOrToken(ctx context.Context, m *machineFacts) (err error
 	if s.Join != "" || s.Yes || s.TakeOver || len(s.IPs) > 0 || s.TokenFile != "" || !s.Terminal.IsTerminal() {
 		return nil
 	}
-	if m.haproxy != nil && m.cloud.Name == "" && !s.keepalivedRuns(ctx) {
+	if m.haproxy != nil && m.cloud.Name == "" && !m.migrates() {
 		return nil
 	}
 	if m.haproxy == nil || !m.cloud.HasToken() || fileExists(s.pathBesideConfig(m.cloud.TokenFile)) {

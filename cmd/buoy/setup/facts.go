@@ -19,6 +19,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/textfile"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/vrrp"
 )
 
 // machineFacts is what setup finds out about this machine.
@@ -31,6 +32,8 @@ type machineFacts struct {
 	haproxy *haproxycfg.Running // nil on a witness
 	config  *config.Config      // of buoy.yaml, or of the plan that writes that file; nil until there is either
 	status  *view.Status        // of the daemon; nil if it does not run
+
+	keepalived *vrrp.Keepalived // nil if none runs
 }
 
 func (m *machineFacts) isMember() bool { return m.status != nil && len(m.status.Members) > 0 }
@@ -61,6 +64,7 @@ func (s *Setup) gatherFacts(ctx context.Context) (*machineFacts, error) {
 	if err != nil && m.config == nil { // A machine with a configuration may not need the code, whose file may be gone by now.
 		return nil, fmt.Errorf("--code-file: %w", err)
 	}
+	m.keepalived = s.findKeepalived(ctx)
 	if m.config != nil {
 		m.name = m.config.Node.ID
 		m.private = m.config.Node.Advertise.Addr()
@@ -201,7 +205,7 @@ func (s *Setup) findPrivateAddr(ctx context.Context, m *machineFacts) (netip.Add
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	private := filterPrivateAddrs(own, s.findKeepalivedAddresses(ctx, m))
+	private := filterPrivateAddrs(own, findKeepalivedAddresses(m))
 	if len(private) == 0 {
 		return netip.Addr{}, remedy.Add(errors.New("this machine has no private address, and members need one"), "set one with --listen")
 	}

@@ -23,7 +23,7 @@ func (s *Setup) planFirst(ctx context.Context, m *machineFacts) (*plan, error) {
 	if m.haproxy == nil {
 		return nil, errNoHAProxy
 	}
-	if s.keepalivedRuns(ctx) {
+	if m.migrates() {
 		return s.planBesideKeepalived(ctx, m)
 	}
 	if m.cloud.Name == "" && s.Pair {

@@ -105,6 +105,9 @@ func (s *Setup) makePlan(ctx context.Context, m *machineFacts) (*plan, error) {
 	if m.config != nil && !s.belongsToOtherCluster(ctx, m) {
 		return s.planWithExistingConfig(ctx, m)
 	}
+	if err := s.confirmUnknownKeepalived(ctx, m); err != nil { // It comes before a code is used up.
+		return nil, err
+	}
 	if !interrupted && s.CodeFile == "" {
 		// An interrupted join skips this prompt: planJoin prompts for the code, and accepts no token.
 		if err := s.readCodeOrToken(ctx, m); err != nil {

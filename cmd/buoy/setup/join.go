@@ -69,12 +69,12 @@ func (s *Setup) planJoin(ctx context.Context, m *machineFacts) (*plan, error) {
 		}
 	}
 	shared := answer.Config
-	if m.haproxy != nil && s.keepalivedRuns(ctx) {
-		c, converted, err := convertKeepalivedConf(m)
+	if m.haproxy != nil && m.migrates() {
+		c, converted, err := convertKeepalivedConf(m.keepalived, m.private)
 		if err != nil {
 			return nil, err
 		}
-		s.prepareHandOver(p, c, converted)
+		s.prepareHandOver(p, m, c, converted)
 		shared = appendPriority(shared, c)
 	}
 	if err := p.composeFiles(ctx, s, m, shared); err != nil {

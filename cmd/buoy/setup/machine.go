@@ -24,6 +24,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/program"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/vrrp"
 )
 
 // doctorTimeout is far longer than `buoy doctor` takes, because each of its examinations has its own timeout.
@@ -54,6 +55,8 @@ type Machine struct {
 	explainStart  func(ctx context.Context, since time.Time) string // why HAProxy has not started; "" if unknown
 	canDaemonOpen func(socket string) bool                          // whether the daemon may open this stats socket
 
+	findKeepaliveds func() []vrrp.Keepalived // those that run
+
 	findCloud     func(ctx context.Context) (cloud clouds.Cloud, place assigner.Place, answers bool)
 	findInterface func(own netip.Addr) (name string, network netip.Prefix, err error)
 	findHolder    func(ctx context.Context, iface string, ip netip.Addr) (mac string, holder assigner.Instance, err error)
@@ -69,7 +72,8 @@ func ThisMachine() Machine {
 		findHAProxy: findRunningHAProxy, explainStart: haproxycfg.ExplainFailedStart, canDaemonOpen: canDaemonOpen, canDaemonRead: canDaemonRead,
 		findCloud:     func(ctx context.Context) (clouds.Cloud, assigner.Place, bool) { return wiring.FindCloud(ctx, "") },
 		findInterface: findInterface, findHolder: findHolderOnLink, checkListen: peernet.CheckListen,
-		listAddresses: listAddresses, canKeep: canKeepOnLink,
+		findKeepaliveds: func() []vrrp.Keepalived { return vrrp.FindRunning("") },
+		listAddresses:   listAddresses, canKeep: canKeepOnLink,
 		unitMentions: unitMentions, credentialDir: "/run/credentials/buoy.service",
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/vrrp"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -44,6 +45,7 @@ type fakeMachine struct {
 
 	addresses   []netip.Prefix // of eth0
 	hasNoRouter bool
+	keepaliveds []vrrp.Keepalived // those that run
 
 	shared string         // the configuration that it gets with a code
 	kind   clouds.Cloud   // the zero Cloud unless the test puts it into a known cloud
@@ -287,9 +289,10 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 		findHolder: func(context.Context, string, netip.Addr) (string, assigner.Instance, error) {
 			return "", assigner.Instance{}, nil
 		},
-		listAddresses: func(string) ([]netip.Prefix, bool) { return f.addresses, true },
-		canKeep:       func(context.Context, string, []netip.Addr) bool { return !f.hasNoRouter },
-		checkListen:   func(context.Context, string) error { return nil },
+		listAddresses:   func(string) ([]netip.Prefix, bool) { return f.addresses, true },
+		findKeepaliveds: func() []vrrp.Keepalived { return f.keepaliveds },
+		canKeep:         func(context.Context, string, []netip.Addr) bool { return !f.hasNoRouter },
+		checkListen:     func(context.Context, string) error { return nil },
 	}
 	return s, shown
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 // otherAPI is the API of a cloud for which buoy has no provider.
@@ -87,40 +88,6 @@ func (p program) usesCloud(c clouds.Cloud, calls string) bool {
 	})
 }
 
-var (
-	// machineAddressPattern matches the address of a machine, which does not move. Such an address is the target of a URL or
-	// a ping, or has a name like "server" or "peer".
-	machineAddressPattern = regexp.MustCompile(`(?i)(://(\S*@)?|\bping6? [^\n;|&]*|(server|host|node|peer|source|src|local|gateway|interface|own|my|self|primary)[\w-]*["']?[=: ] *["']?)` +
-		`\[?[0-9a-f]*[.:][0-9a-f.:]+`)
-	floatingWordPattern = regexp.MustCompile(`(?i)vip|virtual|floating|failover|reserved`)
-)
-
-// stripMachineAddresses returns the text without the addresses of machines.
-func stripMachineAddresses(text string) string {
-	return machineAddressPattern.ReplaceAllStringFunc(text, func(text string) string {
-		if floatingWordPattern.MatchString(text) {
-			return text
-		}
-		return ""
-	})
-}
-
-// findArgumentIPs returns the IP addresses among the program's arguments, except the addresses of machines.
-func (p program) findArgumentIPs() (ips []netip.Addr) {
-	if isShell(p.argv) {
-		return nil // The addresses in a shell command are found in p.text.
-	}
-	isMessage := func(word string) bool { return strings.Contains(word, " ") }
-	words := slices.DeleteFunc(slices.Clone(p.argv), isMessage)
-	separates := func(r rune) bool { return strings.ContainsRune(` =/"'`, r) }
-	for _, word := range strings.FieldsFunc(stripMachineAddresses(strings.Join(words, " ")), separates) {
-		if ip, ok := parseIP(word); ok {
-			ips = append(ips, ip)
-		}
-	}
-	return ips
-}
-
 // findCallIPs returns the addresses that the program's calls to its cloud name as the floating IP.
 func (p program) findCallIPs() (ips []netip.Addr) {
 	calls := clouds.Of(p.detectAPI()).Calls
@@ -128,7 +95,7 @@ func (p program) findCallIPs() (ips []netip.Addr) {
 		return nil
 	}
 	for _, match := range calls.Address.FindAllStringSubmatch(p.stripMessages(), -1) {
-		if ip, ok := parseIP(match[1]); ok {
+		if ip, ok := vrrpconf.ParseIP(match[1]); ok {
 			ips = append(ips, ip)
 		}
 	}
@@ -142,7 +109,7 @@ var globalUnicast6 = netip.MustParsePrefix("2000::/3")
 // findPublicIPs returns the addresses in a text that a cloud could route.
 func findPublicIPs(text string) []netip.Addr {
 	var found []netip.Addr
-	for _, word := range ipTextPattern.FindAllString(stripMachineAddresses(text), -1) {
+	for _, word := range ipTextPattern.FindAllString(vrrpconf.StripMachineAddresses(text), -1) {
 		a, err := netip.ParseAddr(word)
 		if err == nil && a.IsGlobalUnicast() && !config.IsPrivate(a) && (a.Is4() || globalUnicast6.Contains(a)) {
 			found = append(found, a)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 // ErrNoInstance is returned if the configuration moves no address.
@@ -121,7 +122,7 @@ func (c *conversion) chooseUnits(name string) error {
 			return slices.ContainsFunc(u.listSections(), func(s *statement) bool { return s.arg(1) == name })
 		})
 		if i < 0 {
-			return position{file: c.path}.errorf("found no vrrp_instance %q; there are: %s", name, joinUnits(chosen, unit.name))
+			return vrrpconf.Position{File: c.path}.Errorf("found no vrrp_instance %q; there are: %s", name, joinUnits(chosen, unit.name))
 		}
 		c.skippedUnits = slices.Concat(chosen[:i], chosen[i+1:])
 		chosen = chosen[i : i+1]
@@ -130,7 +131,7 @@ func (c *conversion) chooseUnits(name string) error {
 	for _, u := range chosen {
 		what := c.describeDifference(chosen[0], u)
 		if what != "" {
-			return position{file: c.path}.errorf("found instances that differ in %s, %s: they may be on different machines, so each is a cluster of its own; choose one with --instance NAME",
+			return vrrpconf.Position{File: c.path}.Errorf("found instances that differ in %s, %s: they may be on different machines, so each is a cluster of its own; choose one with --instance NAME",
 				what, joinUnits(chosen, func(u unit) string { return fmt.Sprintf("%s (%d)", u.name(), c.readPriority(u)) }))
 		}
 		c.prioritiesDiffer = c.prioritiesDiffer || c.readPriority(u) != c.readPriority(chosen[0])
@@ -157,7 +158,7 @@ func (c *conversion) describeDifference(a, b unit) string {
 		case clouds.Of(moving[0].detectAPI()).APIURL != "":
 			return moving[0].detectAPI()
 		}
-		return strings.Join(moving[0].buildClaimCommand(append(listIPs(virtual), moving[0].findArgumentIPs()...)), " ")
+		return strings.Join(moving[0].buildClaimCommand(append(listIPs(virtual), vrrpconf.ListArgumentIPs(moving[0].argv)...)), " ")
 	}
 	delay := func(u unit) time.Duration { return c.readSeconds(u.readLast("preempt_delay"), 0, 1000) }
 	switch by := movedBy(a); {
@@ -176,7 +177,7 @@ func (c *conversion) describeDifference(a, b unit) string {
 // newNoInstanceError returns [ErrNoInstance] with the reasons that are known.
 func (c *conversion) newNoInstanceError() error {
 	err := ErrNoInstance
-	for _, at := range c.source.missingIncludes {
+	for _, at := range c.source.MissingIncludes {
 		err = fmt.Errorf("%w; include (%s): no such file here", err, c.formatPosition(at))
 	}
 	for _, n := range c.file.inner {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 // Options select a part of a keepalived.conf.
@@ -38,21 +38,14 @@ type Result struct {
 	Subnets []netip.Prefix
 }
 
-// Convert converts the keepalived.conf at path. The error is an [*Error] if it cannot be converted as it is, or
+// Convert converts the keepalived.conf at path. The error is an [*vrrpconf.Error] if it cannot be converted as it is, or
 // [ErrNoInstance].
 func Convert(path string, o Options) (*Result, error) {
-	host := o.Host
-	if host == "" {
-		name, err := os.Hostname()
-		if err != nil {
-			return nil, err
-		}
-		host, _, _ = strings.Cut(name, ".")
-	}
-	file, source, err := parseConfig(path, host)
+	source, err := vrrpconf.Parse(path, o.Host)
 	if err != nil {
 		return nil, err
 	}
+	file := newStatement(source.Root)
 	c := &conversion{Options: o, path: path, source: source, file: file, globals: &statement{}}
 	for _, s := range file.readAll("global_defs") {
 		s.isSection = true
@@ -75,7 +68,7 @@ type conversion struct {
 	unit
 	writer
 	path             string
-	source           *source
+	source           *vrrpconf.File
 	file             *statement
 	globals          *statement // all global_defs together
 	mergedUnits      []unit     // the units that were merged into the embedded unit
@@ -84,9 +77,9 @@ type conversion struct {
 	result           Result     // Convert adds the text
 	err              error      // the first error
 
-	memberIPs        []netip.Addr // this node's address first, then the addresses of its peers
-	movedIPs         []netip.Addr // the addresses that a program moves
-	replacedPrograms []position   // the programs that the provider replaces
+	memberIPs        []netip.Addr        // this node's address first, then the addresses of its peers
+	movedIPs         []netip.Addr        // the addresses that a program moves
+	replacedPrograms []vrrpconf.Position // the programs that the provider replaces
 	usesLayer2       bool
 	usesCloud        bool
 	usesSpread       bool
@@ -112,12 +105,12 @@ func (c *conversion) writeConfig() {
 }
 
 // formatPosition formats a position as file:line, with the file relative to the folder of keepalived.conf.
-func (c *conversion) formatPosition(at position) string {
-	name, err := filepath.Rel(filepath.Dir(c.path), at.file)
+func (c *conversion) formatPosition(at vrrpconf.Position) string {
+	name, err := filepath.Rel(filepath.Dir(c.path), at.File)
 	if err != nil {
-		name = at.file
+		name = at.File
 	}
-	return name + ":" + strconv.Itoa(at.line)
+	return name + ":" + strconv.Itoa(at.Line)
 }
 
 var (

@@ -15,6 +15,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/notify"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -140,7 +141,7 @@ func valid(t *testing.T, text string) {
 
 func TestChoice(t *testing.T) {
 	path := filepath.Join("testdata", "active-active.conf")
-	var choice *Error
+	var choice *vrrpconf.Error
 	_, err := Convert(path, Options{Host: "lb1"})
 	if !errors.As(err, &choice) || !strings.Contains(err.Error(), "VI_1 (150), VI_2 (100)") {
 		t.Errorf("without a choice: %v", err)
@@ -195,5 +196,36 @@ func TestCorpusIsKeepalived(t *testing.T) {
 	}
 	if !strings.HasSuffix(file, ".conf") {
 		t.Errorf("no configuration was looked at: %s", out)
+	}
+}
+
+// TestTheDaemonSeesTheSameAddresses: it reads no script, so only setup's list can tell it of an address that stands in one.
+func TestTheDaemonSeesTheSameAddresses(t *testing.T) {
+	compared := 0
+	for _, path := range configurations(t, corpus(t)) {
+		r, err := Convert(path, Options{Host: "lb1"})
+		if err != nil {
+			continue // TestCorpus has these errors.
+		}
+		c, err := config.Parse("buoy.yaml", []byte(r.YAML))
+		file, parseErr := vrrpconf.Parse(path, "lb1")
+		if err := errors.Join(err, parseErr); err != nil {
+			t.Fatal(err)
+		}
+		seen := file.ListMovedIPs()
+		for _, ip := range seen {
+			if !strings.Contains(r.YAML, ip.String()) { // A comment names an address that is left out.
+				t.Errorf("%s: only the daemon sees %s", filepath.Base(path), ip)
+			}
+		}
+		for _, ip := range c.FloatingIPs {
+			compared++
+			if !slices.Contains(seen, ip) && !strings.Contains(r.YAML, "TODO: is it this one?") && !strings.Contains(r.YAML, "TODO: the address") {
+				t.Errorf("%s: the daemon misses %s", filepath.Base(path), ip)
+			}
+		}
+	}
+	if compared == 0 {
+		t.Error("nothing was compared")
 	}
 }

@@ -1,9 +1,7 @@
 // Package keepalived converts a keepalived.conf to a buoy.yaml.
 //
-// source.go, variables.go and include.go return the lines that keepalived's own parser sees: without comments, with the
-// @host lines of one host, and with variables, ~SEQ and includes expanded. statement.go makes a tree of statements and
-// blocks, and choose.go selects the instances to convert. program.go reads the programs, and calls.go finds out what they
-// call.
+// Package vrrpconf parses the file, and choose.go selects the instances to convert. program.go reads the programs, and
+// calls.go finds out what they call.
 //
 // The other files write buoy.yaml section by section, with a comment wherever the meaning differs. A keyword is read in
 // one place: the function that writes the setting of buoy that it becomes. To support another keyword, read it in that

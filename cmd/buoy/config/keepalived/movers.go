@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 // virtualAddress is an address in a virtual_ipaddress block.
@@ -23,7 +24,7 @@ func (c *conversion) readVirtualAddresses(u unit) []virtualAddress {
 	var all []virtualAddress
 	for _, i := range u.members {
 		iface := c.readInterface(i)
-		for _, line := range listInnerLines(i.readAll("virtual_ipaddress", "virtual_ipaddress_excluded")) {
+		for _, line := range listInnerLines(i.readAll(vrrpconf.AddressBlocks...)) {
 			on := iface
 			if dev := slices.Index(line.words, "dev"); dev > 0 {
 				on = c.validateInterfaceName(line, line.arg(dev+1))
@@ -54,7 +55,7 @@ func (a virtualAddress) isLocal() bool { return localInterface.MatchString(a.ifa
 // that surely move no address.
 func (u unit) readMasterPrograms() []program {
 	var all []program
-	for _, keyword := range []string{"notify_master", "notify"} {
+	for _, keyword := range vrrpconf.MasterPrograms {
 		for _, s := range u.listSections() {
 			found := s.readAll(keyword)
 			if len(found) == 0 {

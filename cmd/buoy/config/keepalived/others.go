@@ -100,7 +100,7 @@ func (c *conversion) explainUnreadStatements() {
 	for _, u := range c.skippedUnits {
 		c.writeComment(0, "%s (%s) is another cluster: a second daemon, with its own port, data_dir, socket and http", u.name(), c.formatPosition(u.firstSection().at))
 	}
-	for _, at := range c.source.missingIncludes {
+	for _, at := range c.source.MissingIncludes {
 		c.writeComment(0, "TODO: include (%s): no such file here; if there should be one, convert where it is", c.formatPosition(at))
 		c.result.Missing = append(c.result.Missing, c.formatPosition(at)+": include: no such file here")
 	}
@@ -112,18 +112,18 @@ func (c *conversion) explainUnreadStatements() {
 
 // explainOtherHosts writes a comment if lines are left out because they are for other hosts.
 func (c *conversion) explainOtherHosts() {
-	names := c.source.hosts
-	own := names[c.source.host]
-	delete(names, c.source.host)
+	names := c.source.Hosts
+	own := names[c.source.Host]
+	delete(names, c.source.Host)
 	others := "@" + strings.Join(slices.Sorted(maps.Keys(names)), ", @")
 	if len(names) == 0 {
 		return
 	}
 	switch {
 	case own, len(names) == 1: // With a single name, this host is presumably the other member of a pair.
-		c.writeComment(0, "For @%s. The lines for %s are left out: --host NAME converts them", c.source.host, others)
+		c.writeComment(0, "For @%s. The lines for %s are left out: --host NAME converts them", c.source.Host, others)
 	default:
-		c.writeComment(0, "TODO: choose the host: --host NAME. There are lines for %s, and none for this one, %s", others, c.source.host)
+		c.writeComment(0, "TODO: choose the host: --host NAME. There are lines for %s, and none for this one, %s", others, c.source.Host)
 	}
 }
 

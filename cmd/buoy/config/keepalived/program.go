@@ -9,11 +9,12 @@ import (
 
 	command "github.com/buoy-lb/buoy/internal/program"
 	"github.com/buoy-lb/buoy/internal/textfile"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 // program is what a statement runs.
 type program struct {
-	at         position
+	at         vrrpconf.Position
 	name       string       // the script or program that does the work: /a/script in bash -x /a/script
 	flaw       command.Flaw // why keepalived could not run the program as intended
 	argv       []string     // the command with its flaw repaired; nil if the statement runs nothing
@@ -25,7 +26,7 @@ type program struct {
 
 // inspectProgram returns the program that the statement n runs.
 func inspectProgram(n *statement) program {
-	argv, unquotedArgs := n.parseCommand()
+	argv, unquotedArgs := vrrpconf.ParseCommand(n.text)
 	return newProgram(n.at, argv, unquotedArgs)
 }
 
@@ -37,14 +38,17 @@ const needsShell = command.NeedsShell
 
 // newProgram repairs the command argv, and reads the scripts that it names. unquotedArgs are the arguments that stand
 // outside of the quotation marks in keepalived.conf.
-func newProgram(at position, argv, unquotedArgs []string) program {
+func newProgram(at vrrpconf.Position, argv, unquotedArgs []string) program {
 	if len(argv) == 0 {
 		return program{at: at}
 	}
 	p := program{at: at, name: findMainProgram(argv), binary: true}
 	p.flaw, p.argv = command.Repair(argv)
-	if isShell(p.argv) {
+	if vrrpconf.IsShell(p.argv) {
 		p.argv[2] = killallSignal0Pattern.ReplaceAllString(p.argv[2], "pidof $2")
+		if networkDevicePattern.MatchString(p.argv[2]) && slices.Contains([]string{"sh", "dash"}, path.Base(p.argv[0])) {
+			p.argv[0] = "/bin/bash"
+		}
 	}
 	p.text = formatCommandLine(p.argv)
 	switch {
@@ -69,6 +73,9 @@ func newProgram(at position, argv, unquotedArgs []string) program {
 	}
 	return p
 }
+
+// networkDevicePattern matches the paths with which bash opens a connection. Debian's sh does not know them.
+var networkDevicePattern = regexp.MustCompile(`/dev/(tcp|udp)/`)
 
 // killallSignal0Pattern matches `killall -0`, which needs root to find another user's process.
 var killallSignal0Pattern = regexp.MustCompile(`(\S*/)?killall -0 (\w)`)
@@ -106,21 +113,13 @@ func readScript(path string, program bool) (string, error) {
 	return scriptCommentPattern.ReplaceAllString(text, ""), nil
 }
 
-var (
-	shells       = regexp.MustCompile(`^(\S*/)?(ba|da|k|z)?sh$`)
-	interpreters = regexp.MustCompile(`^(\S*/)?((ba|da|k|z)?sh|env|sudo|perl|php|ruby|node|python[0-9.]*)$`)
-)
-
-// isShell reports whether argv is a shell with a text to run, as in sh -c "a; b".
-func isShell(argv []string) bool {
-	return len(argv) > 2 && shells.MatchString(argv[0]) && argv[1] == "-c"
-}
+var interpreters = regexp.MustCompile(`^(\S*/)?((ba|da|k|z)?sh|env|sudo|perl|php|ruby|node|python[0-9.]*)$`)
 
 // findMainProgram returns the first word of argv that is neither an interpreter nor an option. For `sh -c`, and if there
 // is no such word, it returns argv[0].
 func findMainProgram(argv []string) string {
 	i := slices.IndexFunc(argv, func(word string) bool { return !interpreters.MatchString(word) && !strings.HasPrefix(word, "-") })
-	if isShell(argv) || i < 0 {
+	if vrrpconf.IsShell(argv) || i < 0 {
 		return argv[0]
 	}
 	return argv[i]
@@ -146,33 +145,18 @@ func (c *conversion) explainFlaw(indent int, p program, isCheck bool) {
 	c.writeComment(indent, "%s %s (%s): keepalived %s", p.name, p.flaw, c.formatPosition(p.at), did)
 }
 
-// localCommandPattern matches commands that do not move an address: they log, send mail, announce an address, or control
-// the balancer.
-var localCommandPattern = regexp.MustCompile(`^(\S*/)?(logger|echo|printf|date|touch|rm|sleep|true|exit|mail|mailx|sendmail|arping|conntrackd|primary-backup\.sh)( |$)|` +
-	`^\S*(systemctl|service|/init\.d/)\S* .*(haproxy|nginx|apache2|httpd|conntrackd)|^\S*/init\.d/(haproxy|nginx|apache2|httpd) `)
-
 // outsideCallPattern matches a call over the network, or a call of another script. A script without such a call cannot
 // move an address.
 var outsideCallPattern = regexp.MustCompile(`\b(ip|ifconfig|curl|wget|https?|nc|ssh|import|require|use)\b|\.(sh|py|pl|rb|php)\b|\./`)
 
-// actsOnlyLocally reports whether the program surely moves no address: its script calls nothing that could, or all its
-// commands match localCommandPattern.
+// actsOnlyLocally reports whether the program surely moves no address: its script calls nothing that could, or its
+// command is only local.
 func (p program) actsOnlyLocally() bool {
 	_, script, _ := strings.Cut(p.stripMessages(), "\n")
 	if !p.binary && !outsideCallPattern.MatchString(script) && !moveCallPattern.MatchString(script) {
 		return true
 	}
-	text := strings.Join(p.argv, " ")
-	if isShell(p.argv) {
-		text = p.argv[2]
-	}
-	for _, command := range strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(";|&\n", r) }) {
-		command = strings.TrimSpace(command)
-		if command != "" && !localCommandPattern.MatchString(command) {
-			return false
-		}
-	}
-	return !strings.ContainsAny(text, "`$(")
+	return vrrpconf.IsLocalCommand(p.argv)
 }
 
 // makeAbsolute returns a command that does not depend on the daemon's PATH.

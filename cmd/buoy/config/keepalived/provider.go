@@ -9,6 +9,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 // writeIPsAndProvider writes the floating IPs and their provider: a cloud, the program that moves them, or layer2.
@@ -117,7 +118,7 @@ func (c *conversion) writeMovedIPs(moving []program, virtual []virtualAddress) {
 		}
 	}
 	for _, p := range moving {
-		for _, a := range c.removeMemberIPs(append(p.findArgumentIPs(), p.findCallIPs()...)) {
+		for _, a := range c.removeMemberIPs(append(vrrpconf.ListArgumentIPs(p.argv), p.findCallIPs()...)) {
 			if !config.IsPrivate(a) {
 				named = append(named, a)
 			} else if clouds.Of(p.detectAPI()).APIURL == "" {
@@ -174,7 +175,7 @@ func (c *conversion) writeSpread(ips []netip.Addr, api string) {
 // API of the first program, and otherwise a command that runs that program.
 func (c *conversion) writeMoverProvider(moving []program) {
 	m := moving[0]
-	c.replacedPrograms = []position{m.at}
+	c.replacedPrograms = []vrrpconf.Position{m.at}
 	c.writeKey(0, "provider:", "")
 	c.explainFlaw(2, m, false)
 	if cloud := clouds.Of(m.detectAPI()); cloud.APIURL != "" {

@@ -9,17 +9,19 @@ import (
 	"strings"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	command "github.com/buoy-lb/buoy/internal/program"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 // stripShell returns the check's command without its shell, redirections and wrappers, if the command means the same
 // without them: sh -c "pidof haproxy >/dev/null" becomes pidof haproxy. text is the stripped command as one string.
 func (ch check) stripShell() (argv []string, text string) {
 	text = ch.text
-	if isShell(ch.argv) {
+	if vrrpconf.IsShell(ch.argv) {
 		text = ch.argv[2]
 	}
 	text = wrapperPattern.ReplaceAllString(text, "")
-	if argv, err := config.SplitCommand(text); err == nil && len(argv) > 0 && !strings.ContainsAny(text, shellCharacters) {
+	if argv, err := command.Split(text); err == nil && len(argv) > 0 && !strings.ContainsAny(text, shellCharacters) {
 		return argv, text
 	}
 	return ch.argv, text
@@ -79,13 +81,15 @@ func holdsSecret(argv []string) bool {
 	return config.HoldsSecret(text) || passwordPattern.MatchString(text)
 }
 
+// tcpRedirectionPattern matches a command that only makes bash open a connection, such as timeout 1 bash -c '< /dev/tcp/HOST/PORT'.
+var tcpRedirectionPattern = regexp.MustCompile("^(?:[^" + shellCharacters + "]* )?< */dev/tcp/([^/ $]+)/([0-9]+)$")
+
 // findCheckedAddress returns the host:port of a command that only opens a TCP connection, or "" if the command does
 // something else.
 func findCheckedAddress(argv []string) string {
 	host, port := "", ""
-	last := argv[len(argv)-1]
-	if at := strings.LastIndex(last, "</dev/tcp/"); at == 0 {
-		host, port, _ = strings.Cut(last[len("</dev/tcp/"):], "/")
+	if found := tcpRedirectionPattern.FindStringSubmatch(strings.Join(argv, " ")); found != nil {
+		host, port = found[1], found[2]
 	} else if len(argv) == 4 && path.Base(argv[0]) == "nc" && argv[1] == "-z" {
 		host, port = argv[2], argv[3]
 	}

@@ -6,8 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	command "github.com/buoy-lb/buoy/internal/program"
 	"github.com/buoy-lb/buoy/internal/textfile"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 // check is what an instance tracks: a script, a process or an interface.
@@ -93,7 +94,7 @@ func (c *conversion) readDefinition(t *check, keyword, program string) {
 		return
 	}
 	run := d.readLast(program)
-	t.argv, t.unquotedArgs = run.parseCommand()
+	t.argv, t.unquotedArgs = vrrpconf.ParseCommand(run.text)
 	if t.argv == nil {
 		c.recordError(run, "found no command, or one with an unclosed quotation mark")
 		return
@@ -101,7 +102,7 @@ func (c *conversion) readDefinition(t *check, keyword, program string) {
 	t.definition = d
 	d.isSection = true
 	if program == "script" {
-		all, _ := config.SplitCommand(run.text) // This cannot fail: parseCommand has just split the same text.
+		all, _ := command.Split(run.text) // This cannot fail: ParseCommand has just split the same text.
 		t.text = strings.Join(all[1:], " ")
 		if char := textfile.Lookalike(t.text); char != "" {
 			c.recordError(run, "contains %s; type this line again", char)

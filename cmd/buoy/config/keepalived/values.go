@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 // placeholderPattern matches what templates have in place of a value.
@@ -22,9 +22,9 @@ func (c *conversion) recordError(n *statement, format string, args ...any) {
 		return
 	}
 	if found := placeholderPattern.FindString(n.text); found != "" {
-		format, args = templateErrorFormat, []any{found}
+		format, args = vrrpconf.TemplateErrorFormat, []any{found}
 	}
-	c.err = n.at.errorf("%s: %s", config.Printable(n.words[0]), fmt.Sprintf(format, args...))
+	c.err = n.at.Errorf("%s: %s", config.Printable(n.words[0]), fmt.Sprintf(format, args...))
 }
 
 // readInt returns the value of n, or def if there is no such statement.
@@ -57,32 +57,20 @@ func (c *conversion) readIP(n *statement) netip.Addr {
 	if n == nil {
 		return netip.Addr{}
 	}
-	ip, ok := parseIP(n.arg(1))
+	ip, ok := vrrpconf.ParseIP(n.arg(1))
 	if !ok {
 		c.recordError(n, "found %q; allowed: an IP address", n.arg(1))
 	}
 	return ip
 }
 
-// readIPs returns all addresses on a line, which has to begin with an address. keepalived reads only the first address.
-func (c *conversion) readIPs(line *statement) (all []netip.Addr) {
-	for i, word := range line.words {
-		ip, ok := parseIP(strings.TrimSuffix(word, ","))
-		switch {
-		case i == 0 && !ok:
-			c.recordError(line, "found no IP address at the beginning of the line")
-		case ok && (i == 0 || !slices.Contains([]string{"brd", "broadcast", "peer"}, line.words[i-1])):
-			all = append(all, ip)
-		}
+// readIPs returns all addresses on a line, which has to begin with an address.
+func (c *conversion) readIPs(line *statement) []netip.Addr {
+	all, beginsWithIP := vrrpconf.ListLineIPs(line.words)
+	if !beginsWithIP {
+		c.recordError(line, "found no IP address at the beginning of the line")
 	}
 	return all
-}
-
-// parseIP returns the address in text. Like keepalived, it ignores a prefix length.
-func parseIP(text string) (ip netip.Addr, ok bool) {
-	address, _, _ := strings.Cut(text, "/")
-	ip, err := netip.ParseAddr(address)
-	return ip.Unmap(), err == nil && !ip.IsUnspecified() && !ip.IsMulticast()
 }
 
 // readInterface returns the interface of an instance, or "" if the instance names no interface.

@@ -1,8 +1,9 @@
-package keepalived
+package vrrpconf
 
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -35,29 +36,31 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// position is the place of a line.
-type position struct {
-	file string // as it was opened
-	line int
+// Position is the place of a line.
+type Position struct {
+	File string // as it was opened
+	Line int
 }
 
-func (p position) errorf(format string, args ...any) error {
-	return &Error{File: p.file, Line: p.line, Err: fmt.Errorf(format, args...)}
+// Errorf returns an [*Error] at p.
+func (p Position) Errorf(format string, args ...any) error {
+	return &Error{File: p.File, Line: p.Line, Err: fmt.Errorf(format, args...)}
 }
 
 // source expands the files of a configuration, and passes to emit the text that keepalived's own parser would see: lines
 // without braces, and each brace by itself.
 type source struct {
-	host            string // for @host lines (keepalived -i)
-	emit            func(at position, text string) error
-	variables       map[string][]string // by name; a definition may have several lines
-	lineCount       int
-	missingIncludes []position      // includes that matched no file
-	hosts           map[string]bool // the names in @host lines
+	*File     // gets what is noticed on the way
+	emit      func(at Position, text string) error
+	variables map[string][]string // by name; a definition may have several lines
+	lineCount int
 }
 
 // expandFile reads the file at path and expands each of its lines. depth is the number of nested includes.
 func (s *source) expandFile(path string, depth int) error {
+	if info, err := os.Stat(path); err == nil && info.ModTime().After(s.ChangedAt) {
+		s.ChangedAt = info.ModTime()
+	}
 	text, err := readFile(path)
 	if err != nil {
 		return &Error{File: path, Err: err}
@@ -72,7 +75,7 @@ func (s *source) expandFile(path string, depth int) error {
 
 	defining := "" // the variable whose definition continues on the next line
 	for i, raw := range strings.Split(text, "\n") {
-		at := position{path, i + 1}
+		at := Position{path, i + 1}
 		line, continued, err := stripComment(at, raw)
 		if err != nil {
 			return err
@@ -80,7 +83,7 @@ func (s *source) expandFile(path string, depth int) error {
 		if defining == "" && continued {
 			name, value, ok := parseDefinition(s.filterByHost(line))
 			if !ok {
-				return at.errorf("found a \\ at the end of the line; keepalived continues only $VARIABLE= definitions in the next line")
+				return at.Errorf("found a \\ at the end of the line; keepalived continues only $VARIABLE= definitions in the next line")
 			}
 			defining, line = name, value
 			s.variables[name] = nil
@@ -112,7 +115,7 @@ func readFile(path string) (string, error) {
 
 // stripComment removes a comment, which begins with an unquoted and unescaped # or !. continued reports whether the line
 // ends with a backslash, which may stand before the comment.
-func stripComment(at position, line string) (text string, continued bool, err error) {
+func stripComment(at Position, line string) (text string, continued bool, err error) {
 	var b strings.Builder
 	quoted, comment := false, false
 	for i := 0; i < len(line); i++ {
@@ -142,7 +145,7 @@ func stripComment(at position, line string) (text string, continued bool, err er
 	}
 	if quoted {
 		// The error quotes only the first word, because the line may contain a password.
-		return "", false, at.errorf("%s: found an unclosed \"", firstWord(text))
+		return "", false, at.Errorf("%s: found an unclosed \"", firstWord(text))
 	}
 	return text, continued, nil
 }
@@ -156,21 +159,22 @@ var (
 
 // validateLine returns an error if keepalived would misread the line: it has the syntax of a template, characters from a
 // word processor, or several settings.
-func (p position) validateLine(line string) error {
+func (p Position) validateLine(line string) error {
 	line = quotationPattern.ReplaceAllString(line, "")
 	if found := templateSyntaxPattern.FindString(line); found != "" {
-		return p.errorf(templateErrorFormat, found)
+		return p.Errorf(TemplateErrorFormat, found)
 	}
 	if char := textfile.Lookalike(line); char != "" {
-		return p.errorf("contains %s; type this line again", char)
+		return p.Errorf("contains %s; type this line again", char)
 	}
 	if semicolonPattern.MatchString(line) && !strings.Contains(line, "auth_") { // A password may contain a semicolon.
-		return p.errorf("found a ; between settings; keepalived reads only the first one, so give each a line of its own")
+		return p.Errorf("found a ; between settings; keepalived reads only the first one, so give each a line of its own")
 	}
 	return nil
 }
 
-const templateErrorFormat = "found %s: this is a template; convert the file that is made from it"
+// TemplateErrorFormat says that the text %s is a placeholder.
+const TemplateErrorFormat = "found %s: this is a template; convert the file that is made from it"
 
 // blankPattern matches text that is empty or holds only a comment.
 var blankPattern = regexp.MustCompile(`^\s*$|^\s+[#!]`)
@@ -182,11 +186,11 @@ func firstWord(text string) string {
 
 // expandLine expands everything that keepalived expands before it reads keywords, and emits the result. depth is the
 // number of nested includes, and steps the number of nested expansions.
-func (s *source) expandLine(at position, line string, depth, steps int) error {
+func (s *source) expandLine(at Position, line string, depth, steps int) error {
 	line = randomPattern.ReplaceAllString(s.filterByHost(line), "$1")
 	s.lineCount++
 	if s.lineCount > maxLines || len(line) > maxLine || steps > maxDepth {
-		return at.errorf("found more than %d lines, or variables that refer to one another endlessly", maxLines)
+		return at.Errorf("found more than %d lines, or variables that refer to one another endlessly", maxLines)
 	}
 	if line == "" {
 		return nil
@@ -207,7 +211,7 @@ func (s *source) expandLine(at position, line string, depth, steps int) error {
 		return nil
 	}
 	if found := undefinedVariablePattern.FindString(quotationPattern.ReplaceAllString(line, "")); found != "" {
-		return at.errorf(templateErrorFormat, found)
+		return at.Errorf(TemplateErrorFormat, found)
 	}
 	// include, includer, includem and so on differ only in what keepalived checks.
 	if strings.HasPrefix(line, "include") {
@@ -248,14 +252,14 @@ func findBrace(line string) int {
 }
 
 // filterByHost returns the line without its @host or @^other prefixes, or "" if the line is not for this host. It records
-// the names in s.hosts.
+// the names in s.Hosts.
 func (s *source) filterByHost(line string) string {
 	for strings.HasPrefix(line, "@") {
 		host := firstWord(line)
 		rest := strings.TrimSpace(line[len(host):])
 		name, not := strings.CutPrefix(host[1:], "^")
-		s.hosts[name] = true
-		if (name == s.host) == not {
+		s.Hosts[name] = true
+		if (name == s.Host) == not {
 			return ""
 		}
 		line = rest

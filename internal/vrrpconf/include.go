@@ -1,4 +1,4 @@
-package keepalived
+package vrrpconf
 
 import (
 	"os"
@@ -6,27 +6,30 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // expandInclude expands the files that match pattern, ordered by name. As in keepalived, it is not an error if no file
 // matches.
-func (s *source) expandInclude(at position, pattern string, depth int) error {
+func (s *source) expandInclude(at Position, pattern string, depth int) error {
 	if depth >= maxDepth {
-		return at.errorf("include: found more than %d files that include one another", maxDepth)
+		return at.Errorf("include: found more than %d files that include one another", maxDepth)
 	}
 	if !filepath.IsAbs(pattern) {
-		pattern = filepath.Join(filepath.Dir(at.file), pattern)
+		pattern = filepath.Join(filepath.Dir(at.File), pattern)
 	}
 	patterns := expandBraces(pattern)
 	if len(patterns) > maxAlternatives {
-		return at.errorf("include: found more than %d alternatives in braces", maxAlternatives)
+		return at.Errorf("include: found more than %d alternatives in braces", maxAlternatives)
 	}
 	var read []string
 	for _, p := range patterns {
 		paths, err := filepath.Glob(p)
 		if err != nil {
-			return at.errorf("include: %w", err)
+			return at.Errorf("include: %w", err)
 		}
+		s.IsPartial = s.IsPartial || isBehindClosedFolder(p)
 		for _, path := range paths {
 			if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || slices.Contains(read, path) {
 				continue
@@ -38,9 +41,27 @@ func (s *source) expandInclude(at position, pattern string, depth int) error {
 		}
 	}
 	if read == nil {
-		s.missingIncludes = append(s.missingIncludes, at)
+		s.MissingIncludes = append(s.MissingIncludes, at)
 	}
 	return nil
+}
+
+// isBehindClosedFolder reports whether pattern leads through a folder that this process may not read. Glob skips such folders silently.
+func isBehindClosedFolder(pattern string) bool {
+	parent := filepath.Dir(pattern)
+	if parent == pattern {
+		return false
+	}
+	access := uint32(unix.X_OK)
+	if strings.ContainsAny(filepath.Base(pattern), "*?[") {
+		access |= unix.R_OK
+	}
+	folders, _ := filepath.Glob(parent) // The caller has checked the pattern.
+	isClosed := func(folder string) bool {
+		info, err := os.Stat(folder)
+		return err == nil && info.IsDir() && unix.Faccessat(unix.AT_FDCWD, folder, access, unix.AT_EACCESS) != nil
+	}
+	return slices.ContainsFunc(folders, isClosed) || isBehindClosedFolder(parent)
 }
 
 var bracesPattern = regexp.MustCompile(`\{([^{}]*)\}`)

@@ -1,4 +1,4 @@
-package keepalived
+package vrrpconf
 
 import (
 	"regexp"
@@ -75,7 +75,7 @@ const repetitionSyntax = "~SEQ(NAME, FIRST, STEP, LAST), ~SEQx(...) or ~LST(NAME
 var listItemPattern = regexp.MustCompile(`\{[^{}]*\}|[^,{}\s]+`)
 
 // expandRepetition expands ~SEQ(NAME, [[FIRST, [STEP,]] LAST) REST and ~LST(NAME, VALUE, ...) REST: REST once for each value.
-func (s *source) expandRepetition(at position, line string, depth, steps int) error {
+func (s *source) expandRepetition(at Position, line string, depth, steps int) error {
 	head, rest, closed := strings.Cut(line, ")")
 	kind, inner, opened := strings.Cut(head, "(")
 	kind = strings.TrimSpace(kind)
@@ -84,21 +84,21 @@ func (s *source) expandRepetition(at position, line string, depth, steps int) er
 	}
 	items := listItemPattern.FindAllString(inner, -1)
 	if !closed || !opened || len(items) < 2 {
-		return at.errorf("found %s; understood: %s", head, repetitionSyntax)
+		return at.Errorf("found %s; understood: %s", head, repetitionSyntax)
 	}
 	values := items[1:]
 	if kind != "~LST" {
 		var ok bool
 		values, ok = expandSequence(kind, values)
 		if !ok {
-			return at.errorf("found %s; understood: %s", head, repetitionSyntax)
+			return at.Errorf("found %s; understood: %s", head, repetitionSyntax)
 		}
 	}
 	names := splitBracedList(items[0])
 	for _, value := range values {
 		words := splitBracedList(value)
 		if len(words) != len(names) {
-			return at.errorf("found %s; understood: as many values as names, such as ~LST({A, B}, {1, 2}, {3, 4})", head)
+			return at.Errorf("found %s; understood: as many values as names, such as ~LST({A, B}, {1, 2}, {3, 4})", head)
 		}
 		for i, name := range names {
 			s.variables[name] = []string{words[i]}

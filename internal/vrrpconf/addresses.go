@@ -1,0 +1,94 @@
+package vrrpconf
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/buoy-lb/buoy/internal/program"
+)
+
+// The keywords that say which addresses keepalived moves.
+var (
+	// AddressBlocks have the addresses that keepalived adds to an interface.
+	AddressBlocks = []string{"virtual_ipaddress", "virtual_ipaddress_excluded"}
+	// MasterPrograms run when this machine becomes the master.
+	MasterPrograms = []string{"notify_master", "notify"}
+)
+
+// ListMovedIPs returns the addresses that keepalived moves, as far as f itself shows: the virtual addresses, and those that the
+// master's programs get as arguments. It reads no script. Like `buoy convert`, it takes a private argument for a moved address only if
+// there is no virtual one.
+func (f *File) ListMovedIPs() (moved []netip.Addr) {
+	addArguments := func(section *Statement, hasVirtualIPs bool) {
+		for _, ip := range listMasterArguments(section) {
+			if !ip.IsPrivate() || !hasVirtualIPs {
+				moved = append(moved, ip)
+			}
+		}
+	}
+	hasVirtualIPs := false
+	for _, instance := range f.Root.findAll("vrrp_instance") {
+		virtual := listVirtualIPs(instance)
+		moved, hasVirtualIPs = append(moved, virtual...), hasVirtualIPs || len(virtual) > 0
+		addArguments(instance, len(virtual) > 0)
+	}
+	for _, group := range f.Root.findAll("vrrp_sync_group") {
+		addArguments(group, hasVirtualIPs)
+	}
+	return moved
+}
+
+// findAll returns the statements with one of the keywords in the block of s.
+func (s *Statement) findAll(keywords ...string) []*Statement {
+	return slices.DeleteFunc(slices.Clone(s.Inner), func(inner *Statement) bool { return !slices.Contains(keywords, inner.Words[0]) })
+}
+
+// listVirtualIPs returns the addresses in the AddressBlocks of an instance, except link-local ones, which only VRRP needs.
+func listVirtualIPs(instance *Statement) (all []netip.Addr) {
+	for _, block := range instance.findAll(AddressBlocks...) {
+		for _, line := range block.Inner {
+			ips, _ := ListLineIPs(line.Words) // keepalived skips a line without an address.
+			all = append(all, slices.DeleteFunc(ips, netip.Addr.IsLinkLocalUnicast)...)
+		}
+	}
+	return all
+}
+
+// listMasterArguments returns the addresses that the MasterPrograms of an instance or a group get, unless they act only locally.
+func listMasterArguments(section *Statement) (all []netip.Addr) {
+	for _, keyword := range MasterPrograms {
+		found := section.findAll(keyword)
+		if len(found) == 0 {
+			continue
+		}
+		argv, _ := ParseCommand(found[0].Text) // keepalived uses only the first statement.
+		if IsLocalCommand(argv) {
+			continue
+		}
+		if IsShell(argv) {
+			argv, _ = program.Split(argv[2]) // A text that cannot be split shows no address.
+		}
+		all = append(all, ListArgumentIPs(argv)...)
+	}
+	return all
+}
+
+// ListLineIPs returns all addresses in the words of a line, and whether the line begins with one, as it should. keepalived reads only
+// that first address.
+func ListLineIPs(words []string) (all []netip.Addr, beginsWithIP bool) {
+	for i, word := range words {
+		ip, ok := ParseIP(strings.TrimSuffix(word, ","))
+		if ok && (i == 0 || !slices.Contains([]string{"brd", "broadcast", "peer"}, words[i-1])) {
+			all, beginsWithIP = append(all, ip), beginsWithIP || i == 0
+		}
+	}
+	return all, beginsWithIP
+}
+
+// ParseIP returns the address in text. Like keepalived, it ignores a prefix length.
+func ParseIP(text string) (ip netip.Addr, ok bool) {
+	address, _, _ := strings.Cut(text, "/")
+	ip, err := netip.ParseAddr(address)
+	return ip.Unmap(), err == nil && !ip.IsUnspecified() && !ip.IsMulticast()
+}

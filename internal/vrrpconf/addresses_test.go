@@ -1,0 +1,42 @@
+package vrrpconf
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestListMovedIPs(t *testing.T) {
+	instance := func(lines string) string { return "vrrp_instance VI_1 {\n" + lines + "\n}\n" }
+	virtual := func(lines string) string { return instance("virtual_ipaddress {\n" + lines + "\n}") }
+	for _, c := range []struct {
+		name, text, want string
+		others           []string
+	}{
+		{"both blocks", instance("virtual_ipaddress { 10.0.0.1/24 brd 10.0.0.255 }\nvirtual_ipaddress_excluded { FD00:0::01/64 }"), "[10.0.0.1 fd00::1]", nil},
+		{"a part in a variable", "$NET=10.0.0\n" + virtual("${NET}.10"), "[10.0.0.10]", nil},
+		{"a variable of several lines", "$ALL= \\\n 10.0.0.1 \\\n 10.0.0.2\n" + virtual("$ALL"), "[10.0.0.1 10.0.0.2]", nil},
+		{"a sequence", virtual("~SEQ(N, 1, 2) 10.0.0.${N}"), "[10.0.0.1 10.0.0.2]", nil},
+		{"another host", virtual("@lb1 10.0.0.1\n@lb2 10.0.0.2"), "[10.0.0.1]", nil},
+		{"includes four deep", "include {a,x}", "[10.0.0.1]", []string{"a", "include b", "b", "include c", "c", "include d", "d", virtual("10.0.0.1")}},
+		{"a comment", virtual("# 10.0.0.1\n! 10.0.0.2"), "[]", nil},
+		{"an argument", instance(`notify_master "/assign-ip 203.0.113.10 101"`), "[203.0.113.10]", nil},
+		{"an argument beside a placeholder", instance("virtual_ipaddress { 10.0.0.1 }\nnotify \"/assign-ip 203.0.113.10\""), "[10.0.0.1 203.0.113.10]", nil},
+		{"a private argument", instance(`notify_master "/move 10.0.0.1"`), "[10.0.0.1]", nil},
+		{"a private argument beside an address", instance("virtual_ipaddress { 10.0.0.1 }\nnotify_master \"/tell 10.0.0.2\""), "[10.0.0.1]", nil},
+		{"a shell", instance(`notify_master "/bin/sh -c 'cd /srv && ./assign-ip 203.0.113.10'"`), "[203.0.113.10]", nil},
+		{"a group", "vrrp_sync_group G {\nnotify_master \"/assign-ip 203.0.113.10\"\n}", "[203.0.113.10]", nil},
+		{"a log line", instance(`notify_master "/usr/bin/logger 203.0.113.10"`), "[]", nil},
+		{"a URL", instance(`notify_master "/usr/bin/curl http://203.0.113.10/"`), "[]", nil},
+		{"another state", instance(`notify_backup "/tell 203.0.113.10"`), "[]", nil},
+		{"a check", "vrrp_script site {\nscript \"/ask 203.0.113.10\"\n}", "[]", nil},
+		{"a virtual server", "$VIP=10.0.0.1\nvirtual_server $VIP 80 {\nreal_server 10.0.1.1 80 {\nnotify_down \"/tell 10.0.0.1\"\n}\n}", "[]", nil},
+	} {
+		file, err := Parse(writeConf(t, c.text, c.others...), "lb1")
+		if err != nil {
+			t.Fatalf("%s: %v", c.name, err)
+		}
+		if got := fmt.Sprint(file.ListMovedIPs()); got != c.want {
+			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+	}
+}

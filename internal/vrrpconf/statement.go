@@ -1,0 +1,108 @@
+package vrrpconf
+
+import (
+	"cmp"
+	"os"
+	"strings"
+	"time"
+)
+
+// File is a configuration with all that it includes, as one host sees it.
+type File struct {
+	// Root is the whole configuration as one block.
+	Root *Statement
+	// Host is the name that has chosen the @host lines, and Hosts has the names in all such lines.
+	Host  string
+	Hosts map[string]bool
+	// MissingIncludes are the includes that matched no file.
+	MissingIncludes []Position
+	// IsPartial says that an include may have more files than this process can see.
+	IsPartial bool
+	// ChangedAt is the time of the newest file.
+	ChangedAt time.Time
+}
+
+// Statement is a line of the configuration, and the statements of its block if it has one.
+type Statement struct {
+	At      Position
+	Text    string   // as written
+	Words   []string // Text split like keepalived does: "..." is one word
+	IsBlock bool
+	Inner   []*Statement
+}
+
+// DefaultHost returns the name by which keepalived chooses @host lines unless it is given another: the short name of this machine.
+func DefaultHost() string {
+	name, _ := os.Hostname() // Without a name, no such line is for this machine.
+	name, _, _ = strings.Cut(name, ".")
+	return name
+}
+
+// Parse reads the configuration at path as host sees it, or DefaultHost if host is "". After an [*Error], the File has only its
+// ChangedAt, as far as it was read.
+func Parse(path, host string) (*File, error) {
+	host = cmp.Or(host, DefaultHost())
+	file := &File{Root: &Statement{At: Position{File: path}}, Host: host, Hosts: map[string]bool{}}
+	b := builder{open: []*Statement{file.Root}}
+	s := &source{
+		File: file, emit: b.addLine,
+		variables: map[string][]string{"_INSTANCE": {host}, "_HASH": {"#"}, "_BANG": {"!"}, "_RANDOM": {"0"}},
+	}
+	err := s.expandFile(path, 0)
+	if open := b.open[len(b.open)-1]; err == nil && open != file.Root {
+		err = open.At.Errorf("%s: found { without its }", open.Words[0])
+	}
+	if err != nil {
+		return &File{ChangedAt: file.ChangedAt}, err
+	}
+	return file, nil
+}
+
+// builder assembles lines into a tree of statements.
+type builder struct {
+	open []*Statement // the blocks that are not closed yet, beginning with the file itself
+	last *Statement   // the statement whose block a { would begin
+}
+
+// addLine adds a statement, or begins or ends a block.
+func (b *builder) addLine(at Position, text string) error {
+	in := b.open[len(b.open)-1]
+	switch {
+	case text == "{" && b.last == nil:
+		return at.Errorf("found { where a word is expected")
+	case text == "{":
+		b.last.IsBlock = true
+		b.open = append(b.open, b.last)
+		b.last = nil
+	case text == "}" && len(b.open) == 1:
+		return at.Errorf("found } without its {")
+	case text == "}":
+		b.open = b.open[:len(b.open)-1]
+		b.last = nil
+	default:
+		b.last = &Statement{At: at, Text: text, Words: splitWords(text)}
+		in.Inner = append(in.Inner, b.last)
+	}
+	return nil
+}
+
+// splitWords splits text at spaces, except within "...". A missing closing " is assumed at the end of the line.
+func splitWords(text string) []string {
+	var out []string
+	for {
+		text = strings.TrimSpace(text)
+		if text == "" {
+			return out
+		}
+		if inner, quoted := strings.CutPrefix(text, `"`); quoted {
+			word, rest, _ := strings.Cut(inner, `"`)
+			out, text = append(out, word), rest
+			continue
+		}
+		end := strings.IndexAny(text, " \t\f\v\r\"")
+		if end < 0 {
+			end = len(text)
+		}
+		out, text = append(out, text[:end]), text[end:]
+	}
+}
