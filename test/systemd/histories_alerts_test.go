@@ -3,6 +3,7 @@
 package systemd
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,12 +17,19 @@ import (
 // findingTime is longer than a finding must last to be sent.
 const findingTime = 5*time.Minute + 20*time.Second
 
-// wantMails waits until the inbox has exactly these subjects, which are sorted, and then empties it.
-func (in *inbox) wantMails(subjects ...string) {
+// wantMails waits until the inbox has exactly one mail for each pattern, which is a regular expression for the whole subject, and then
+// empties it.
+func (in *inbox) wantMails(patterns ...string) {
 	in.t.Helper()
-	testutil.Eventually(in.t, "the mails "+strings.Join(subjects, "; "), func() bool { return len(in.list()) >= len(subjects) })
-	if got := in.list(); !slices.Equal(got, subjects) {
-		in.t.Errorf("mails %q, want %q", got, subjects)
+	testutil.Eventually(in.t, "the mails "+strings.Join(patterns, "; "), func() bool { return len(in.list()) >= len(patterns) })
+	rest := in.list()
+	for _, pattern := range patterns {
+		if i := slices.IndexFunc(rest, regexp.MustCompile("^"+pattern+"$").MatchString); i >= 0 {
+			rest = slices.Delete(rest, i, i+1)
+		}
+	}
+	if len(rest) > 0 {
+		in.t.Errorf("mails %q, want %q", in.list(), patterns)
 	}
 	in.clear()
 }
@@ -71,16 +79,21 @@ func TestHistoryLastingWarningsAreMailed(t *testing.T) {
 	lb1.run("buoy pause")
 	lb1.awaitFindingCode(view.HealthWarning, view.PubliclyUnreachable, lb3)
 	time.Sleep(findingTime)
-	in.wantMails("lb2 needs attention (cannot_write)", "lb3 needs attention (publicly_unreachable)", "lb3 needs attention (reload_failed)",
-		"the cluster needs attention (paused)")
+	facts := []string{
+		"lb2 cannot write to the cloud", "lb3 is unreachable from outside.*", "the configuration on disk is not in use on lb3, .*",
+		"failover has been paused .*",
+	}
+	in.wantMails(facts...)
 
 	lb2.run("cat good-token >/etc/buoy/do-token")
 	lb3.removeFirewallRules()
 	lb3.run("buoy reload")
 	lb1.run("buoy resume")
 	s.awaitGreen()
-	in.wantMails("a problem of lb2 is over (cannot_write)", "a problem of lb3 is over (publicly_unreachable)", "a problem of lb3 is over (reload_failed)",
-		"a problem of the cluster is over (paused)")
+	for i := range facts {
+		facts[i] = "resolved: " + facts[i]
+	}
+	in.wantMails(facts...)
 }
 
 func TestHistoryLostMemberIsMailedOnce(t *testing.T) { newLossScene(t, false).mailLostStandby() }
@@ -105,7 +118,7 @@ func TestHistoryMailsOfAMonth(t *testing.T) {
 	in := s.sendAlertsByMail()
 	s.month()
 	t.Logf("mails: %q", in.list())
-	if slices.ContainsFunc(in.list(), func(subject string) bool { return strings.Contains(subject, " needs attention (") }) {
-		t.Error("a finding was mailed")
+	if moves := in.listMatching(" has taken "); len(moves) != len(in.list()) {
+		t.Error("want only mails about moves")
 	}
 }

@@ -41,9 +41,18 @@ func startMailServer(t *testing.T) *inbox {
 }
 
 func (*inbox) Mail(string, *smtp.MailOptions) error { return nil }
-func (*inbox) Rcpt(string, *smtp.RcptOptions) error { return nil }
 func (*inbox) Reset()                               {}
 func (*inbox) Logout() error                        { return nil }
+
+// closedMailbox is a recipient that the inbox refuses.
+const closedMailbox = "gone@example.com"
+
+func (*inbox) Rcpt(to string, _ *smtp.RcptOptions) error {
+	if to == closedMailbox {
+		return &smtp.SMTPError{Code: 550, Message: "no such mailbox"}
+	}
+	return nil
+}
 
 func (in *inbox) Data(r io.Reader) error {
 	m, err := mail.ReadMessage(r)
@@ -71,6 +80,14 @@ func (in *inbox) list() []string {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return slices.Sorted(slices.Values(in.subjects))
+}
+
+// listMatching returns the subjects that match pattern, in the order in which they have arrived.
+func (in *inbox) listMatching(pattern string) []string {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	matches := regexp.MustCompile(pattern).MatchString
+	return slices.DeleteFunc(slices.Clone(in.subjects), func(subject string) bool { return !matches(subject) })
 }
 
 func (in *inbox) clear() {
