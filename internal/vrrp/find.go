@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/proc"
 	"github.com/buoy-lb/buoy/internal/program"
 	"github.com/buoy-lb/buoy/internal/textfile"
+	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
 const (
@@ -23,6 +25,10 @@ const (
 	// A build from source is installed as localProgram, and prefers localConfig.
 	localProgram = "/usr/local/sbin/keepalived"
 	localConfig  = "/usr/local/etc/keepalived/keepalived.conf"
+	// The snap prefers snapConfig.
+	snapConfig = "/usr/etc/keepalived/keepalived.conf"
+	// sampleIP is a virtual address of the sample that older releases install as localConfig, although they read usualConfig.
+	sampleIP = "192.168.200.16"
 )
 
 // Keepalived is a keepalived that runs on this machine, or that the next boot starts.
@@ -35,10 +41,11 @@ type Keepalived struct {
 	Host string
 }
 
-// FindRunning returns each keepalived that runs, that of UsualUnit first. One in a container does not count: it has other files.
+// FindRunning returns each keepalived that runs, that of UsualUnit first. One in a container does not count, because it has other
+// files, nor does one that is known to be in another network namespace.
 func FindRunning(root string) (all []Keepalived) {
 	for _, p := range proc.AllBelow(root) {
-		if name := p.Name(); !isProgramName(name) || !p.Runs(name) || p.IsInContainer() {
+		if name := p.Name(); !isProgramName(name) || !p.Runs(name) || p.IsInContainer() || isInOtherNetwork(p) {
 			continue
 		}
 		argv := p.List("cmdline")
@@ -59,6 +66,13 @@ func FindRunning(root string) (all []Keepalived) {
 	return all
 }
 
+// isInOtherNetwork reports whether p is in another network namespace than this process. Only root can tell.
+func isInOtherNetwork(p proc.Process) bool {
+	own, ownErr := os.Readlink("/proc/self/ns/net")
+	other, otherErr := os.Readlink(string(p) + "/ns/net")
+	return ownErr == nil && otherErr == nil && own != other
+}
+
 // isProgramName reports whether name is keepalived's. The snap has a program for each kernel, such as keepalived-519.
 func isProgramName(name string) bool {
 	kernel, isSnap := strings.CutPrefix(name, "keepalived-")
@@ -67,8 +81,7 @@ func isProgramName(name string) bool {
 
 // findRunningOrEnabled returns each keepalived that runs, and each that the next boot starts with a configuration.
 func findRunningOrEnabled(root string) []Keepalived {
-	traces := []string{filepath.Dir(usualConfig), "/usr/sbin/keepalived", filepath.Dir(localConfig), localProgram, "/snap/keepalived", ListPath}
-	if !slices.ContainsFunc(traces, func(path string) bool { return mayExist(root + path) }) {
+	if !isInstalled(root) {
 		return nil // The daemon asks all the time, and a look at all processes takes milliseconds.
 	}
 	all := FindRunning(root)
@@ -81,6 +94,13 @@ func findRunningOrEnabled(root string) []Keepalived {
 		}
 	}
 	return all
+}
+
+// isInstalled reports whether keepalived or a configuration for it is in a usual place.
+func isInstalled(root string) bool {
+	others, _ := filepath.Glob(root + filepath.Dir(usualConfig) + "/*.conf") // The pattern is valid.
+	places := []string{usualConfig, "/usr/sbin/keepalived", localConfig, localProgram, snapConfig, "/snap/keepalived"}
+	return len(others) > 0 || slices.ContainsFunc(places, func(path string) bool { return mayExist(root + path) })
 }
 
 // isEnabled reports whether the next boot starts unit. A removed or masked unit keeps the link that enables it.
@@ -104,28 +124,50 @@ func DescribeUnit(root, unit string) Keepalived {
 			}
 		}
 	}
-	k := readOptions(root, "keepalived", "/", options)
+	executable := "keepalived"
+	if unit == snapUnit {
+		executable = "/snap/bin/keepalived"
+	}
+	k := readOptions(root, executable, "/", options)
 	k.Unit = unit
 	return k
 }
 
 // readOptions returns the keepalived that runs as executable in folder with these options. folder is "" if it is not known.
 func readOptions(root, executable, folder string, options []string) Keepalived {
-	candidates := []string{usualConfig, localConfig}
-	if executable == localProgram || (!filepath.IsAbs(executable) && mayExist(root+localProgram)) {
-		slices.Reverse(candidates)
-	}
+	candidates := listDefaultConfigs(root, executable)
 	switch chosen := findOption(options, 'f', "--use-file"); {
 	case filepath.IsAbs(chosen):
 		candidates = []string{chosen}
-	case chosen != "":
-		candidates = []string{filepath.Join(cmp.Or(folder, "/"), chosen)}
+	case chosen != "": // keepalived may have left the folder in which it was started.
+		for i, path := range candidates {
+			candidates[i] = filepath.Join(filepath.Dir(path), chosen)
+		}
+		candidates = slices.Insert(candidates, 0, filepath.Join(cmp.Or(folder, "/"), chosen))
 	}
 	k := Keepalived{Host: findOption(options, 'i', "--config-id")}
 	if i := slices.IndexFunc(candidates, func(path string) bool { return mayExist(root + path) }); i >= 0 {
 		k.Config = candidates[i]
 	}
 	return k
+}
+
+// listDefaultConfigs returns where executable looks for its configuration, the preferred place first.
+func listDefaultConfigs(root, executable string) []string {
+	isLocal := executable == localProgram || (executable == "keepalived" && mayExist(root+localProgram))
+	switch {
+	case strings.HasPrefix(executable, "/snap/"):
+		return []string{snapConfig, usualConfig}
+	case isLocal && !isSample(root+localConfig):
+		return []string{localConfig, usualConfig}
+	}
+	return []string{usualConfig, localConfig, snapConfig}
+}
+
+// isSample reports whether the file at path still has the addresses of keepalived's sample.
+func isSample(path string) bool {
+	file, _ := vrrpconf.Parse(path, "") // What cannot be read has no address.
+	return slices.Contains(file.ListMovedIPs(), netip.MustParseAddr(sampleIP))
 }
 
 // optionsWithValue are the short options of keepalived that take the rest of their word as their value.

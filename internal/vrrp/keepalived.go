@@ -64,10 +64,7 @@ func (k Keepalived) readConfig(root string) movedIPs {
 		return movedIPs{}
 	}
 	file, err := vrrpconf.Parse(root+k.Config, k.Host)
-	if err != nil { // Setup's list stands in for it.
-		return movedIPs{changedAt: file.ChangedAt}
-	}
-	return movedIPs{ips: file.ListMovedIPs(), changedAt: file.ChangedAt, isComplete: !file.IsPartial}
+	return movedIPs{ips: file.ListMovedIPs(), changedAt: file.ChangedAt, isComplete: err == nil && !file.IsPartial}
 }
 
 // readList returns setup's list, which has the form [192.0.2.1 2001:db8::1]. It is empty if there is none.

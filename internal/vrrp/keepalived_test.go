@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/buoy-lb/buoy/internal/proc"
 )
 
 // machine is the root folder of a machine's files and processes.
@@ -29,7 +31,8 @@ func newMachine(t *testing.T) *machine {
 func (m *machine) write(path, text string) {
 	m.t.Helper()
 	path, m.now = m.root+path, m.now.Add(time.Second)
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644), os.Chtimes(path, m.now, m.now)); err != nil {
+	err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644))
+	if err := errors.Join(err, os.Chtimes(path, m.now, m.now), os.Chtimes(filepath.Dir(path), m.now, m.now)); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -54,6 +57,7 @@ const (
 	movesIt    = "vrrp_instance WEB {\nvirtual_ipaddress { 10.0.0.100 }\n}\n"
 	movesOther = "vrrp_instance DB {\nvirtual_ipaddress { 10.0.0.9 }\n}\n"
 	callsOnly  = "vrrp_instance WEB {\nnotify_master /etc/keepalived/master.sh\n}\n"
+	sample     = "vrrp_instance VI_1 {\nvirtual_ipaddress { " + sampleIP + " }\n}\n"
 	listed     = "[10.0.0.100 fd00::100]\n"
 )
 
@@ -75,7 +79,11 @@ func TestConfigurationAndList(t *testing.T) {
 		"only a script has it":       {[]string{usualConfig, callsOnly, ListPath, listed}, true, true},
 		"the list is stale":          {[]string{ListPath, listed, usualConfig, movesOther}, false, false},
 		"an include is newer":        {[]string{usualConfig, "include web.conf", ListPath, listed, include, movesOther}, false, false},
-		"a newer file is unreadable": {[]string{ListPath, listed, usualConfig, movesIt + "}"}, false, true},
+		"a newer file is unreadable": {[]string{ListPath, listed, usualConfig, "\x00"}, false, true},
+		"a brace is missing":         {[]string{usualConfig, strings.TrimSuffix(movesIt, "}\n")}, true, true},
+		"mistakes come first":        {[]string{usualConfig, "}\na; b\n\u00a0c\n" + movesIt}, true, true},
+		"an include is unreadable":   {[]string{include, "\x00", usualConfig, "include web.conf\n" + movesIt}, true, true},
+		"a sample is left over":      {[]string{localProgram, "", localConfig, sample, usualConfig, movesIt}, true, true},
 		"files include one another":  {[]string{usualConfig, "include *.conf", include, "include *.conf", ListPath, listed}, true, true},
 		"there is no configuration":  {[]string{ListPath, listed}, false, false},
 		"the unit has another file": {
@@ -152,16 +160,17 @@ func TestFindRunning(t *testing.T) {
 		want          []Keepalived
 	}{
 		{UsualUnit, "/usr/sbin/keepalived --dont-fork", []Keepalived{{UsualUnit, usualConfig, ""}}},
-		{snapUnit, "/snap/keepalived/1/usr/sbin/keepalived-519", []Keepalived{{snapUnit, usualConfig, ""}}},
+		{snapUnit, "/snap/keepalived/1/usr/sbin/keepalived-519", []Keepalived{{snapUnit, snapConfig, ""}}},
 		{UsualUnit, localProgram + " -D", []Keepalived{{UsualUnit, localConfig, ""}}},
 		{"ssh", "keepalived -nf /etc/inner.conf -i lb9", []Keepalived{{"", inner, "lb9"}}},
 		{"ssh", "keepalived -f/etc/inner.conf --config-id=lb9", []Keepalived{{"", inner, "lb9"}}},
 		{"ssh", "keepalived --use-file /etc/inner.conf -p/run/fi.pid", []Keepalived{{"", inner, ""}}},
+		{"ssh", "keepalived -f keepalived.conf", []Keepalived{{"", usualConfig, ""}}},
 		{"ssh", "keepalived --use-file=/etc/gone.conf", []Keepalived{{}}},
 		{"keepalived-exporter", "/usr/bin/keepalived-expo", nil},
 	} {
 		m := newMachine(t)
-		for _, path := range []string{usualConfig, localConfig, inner} {
+		for _, path := range []string{usualConfig, localConfig, snapConfig, inner} {
 			m.write(path, "")
 		}
 		m.run(c.unit, c.command)
@@ -181,5 +190,29 @@ func TestARunningKeepalivedIsNotBlamedForAnUnusedFile(t *testing.T) {
 	m.run(UsualUnit, "/usr/sbin/keepalived -f /etc/inner.conf")
 	if warns, yields := m.judge(); warns || yields {
 		t.Errorf("warns %v, yields %v", warns, yields)
+	}
+}
+
+func TestARemovedIncludeOutdatesTheList(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.enable(UsualUnit)
+	m.write(usualConfig, "include conf.d/*.conf")
+	m.write("/etc/keepalived/conf.d/db.conf", movesOther)
+	m.write("/etc/keepalived/conf.d/web.conf", movesIt)
+	m.write(ListPath, listed)
+	err := os.Remove(m.root + "/etc/keepalived/conf.d/web.conf")
+	if warns, yields := m.judge(); err != nil || warns || yields {
+		t.Errorf("%v; warns %v, yields %v", err, warns, yields)
+	}
+}
+
+func TestAKeepalivedInAnotherNetworkDoesNotCount(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.run("ssh", "keepalived")
+	links := string(proc.AllBelow(m.root)[0]) + "/ns"
+	if err := errors.Join(os.Mkdir(links, 0o755), os.Symlink("net:[1]", links+"/net")); err != nil || len(FindRunning(m.root)) > 0 {
+		t.Errorf("%v; found %+v", err, FindRunning(m.root))
 	}
 }

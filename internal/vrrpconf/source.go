@@ -54,16 +54,31 @@ type source struct {
 	emit      func(at Position, text string) error
 	variables map[string][]string // by name; a definition may have several lines
 	lineCount int
+	mistake   error // the first one
+}
+
+// noteMistake records err, unless it is nil. keepalived reads on after most mistakes, and so does the source. Only a limit, or a
+// malformed repetition or pattern, stops it.
+func (s *source) noteMistake(err error) {
+	if s.mistake == nil {
+		s.mistake = err
+	}
+}
+
+// noteChange records when the file or folder at path was changed.
+func (s *source) noteChange(path string) {
+	if info, err := os.Stat(path); err == nil && info.ModTime().After(s.ChangedAt) {
+		s.ChangedAt = info.ModTime()
+	}
 }
 
 // expandFile reads the file at path and expands each of its lines. depth is the number of nested includes.
 func (s *source) expandFile(path string, depth int) error {
-	if info, err := os.Stat(path); err == nil && info.ModTime().After(s.ChangedAt) {
-		s.ChangedAt = info.ModTime()
-	}
+	s.noteChange(path)
 	text, err := readFile(path)
 	if err != nil {
-		return &Error{File: path, Err: err}
+		s.noteMistake(&Error{File: path, Err: err})
+		return nil
 	}
 	dir, err := filepath.Abs(filepath.Dir(path))
 	if err != nil {
@@ -77,16 +92,14 @@ func (s *source) expandFile(path string, depth int) error {
 	for i, raw := range strings.Split(text, "\n") {
 		at := Position{path, i + 1}
 		line, continued, err := stripComment(at, raw)
-		if err != nil {
-			return err
-		}
+		s.noteMistake(err)
 		if defining == "" && continued {
-			name, value, ok := parseDefinition(s.filterByHost(line))
-			if !ok {
-				return at.Errorf("found a \\ at the end of the line; keepalived continues only $VARIABLE= definitions in the next line")
+			if name, value, ok := parseDefinition(s.filterByHost(line)); ok {
+				defining, line = name, value
+				s.variables[name] = nil
+			} else {
+				s.noteMistake(at.Errorf("found a \\ at the end of the line; keepalived continues only $VARIABLE= definitions in the next line"))
 			}
-			defining, line = name, value
-			s.variables[name] = nil
 		}
 		if defining == "" {
 			if err := s.expandLine(at, line, depth, 0); err != nil {
@@ -114,7 +127,7 @@ func readFile(path string) (string, error) {
 }
 
 // stripComment removes a comment, which begins with an unquoted and unescaped # or !. continued reports whether the line
-// ends with a backslash, which may stand before the comment.
+// ends with a backslash, which may stand before the comment. The results are valid even with an error.
 func stripComment(at Position, line string) (text string, continued bool, err error) {
 	var b strings.Builder
 	quoted, comment := false, false
@@ -141,11 +154,11 @@ func stripComment(at Position, line string) (text string, continued bool, err er
 	}
 	text = strings.Trim(b.String(), " \t\r\f\v")
 	if err := at.validateLine(text); err != nil {
-		return "", false, err
+		return text, continued, err
 	}
 	if quoted {
 		// The error quotes only the first word, because the line may contain a password.
-		return "", false, at.Errorf("%s: found an unclosed \"", firstWord(text))
+		return text, continued, at.Errorf("%s: found an unclosed \"", firstWord(text))
 	}
 	return text, continued, nil
 }
@@ -211,7 +224,8 @@ func (s *source) expandLine(at Position, line string, depth, steps int) error {
 		return nil
 	}
 	if found := undefinedVariablePattern.FindString(quotationPattern.ReplaceAllString(line, "")); found != "" {
-		return at.Errorf(TemplateErrorFormat, found)
+		s.noteMistake(at.Errorf(TemplateErrorFormat, found))
+		return nil
 	}
 	// include, includer, includem and so on differ only in what keepalived checks.
 	if strings.HasPrefix(line, "include") {
@@ -221,17 +235,14 @@ func (s *source) expandLine(at Position, line string, depth, steps int) error {
 	}
 	i := findBrace(line)
 	if i == len(line) {
-		return s.emit(at, line)
+		s.noteMistake(s.emit(at, line))
+		return nil
 	}
 	// What follows a brace is a line of its own.
 	if text := strings.TrimSpace(line[:i]); text != "" {
-		if err := s.emit(at, text); err != nil {
-			return err
-		}
+		s.noteMistake(s.emit(at, text))
 	}
-	if err := s.emit(at, line[i:i+1]); err != nil {
-		return err
-	}
+	s.noteMistake(s.emit(at, line[i:i+1]))
 	return s.expandLine(at, strings.TrimSpace(line[i+1:]), depth, steps)
 }
 

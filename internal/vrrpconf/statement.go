@@ -18,7 +18,7 @@ type File struct {
 	MissingIncludes []Position
 	// IsPartial says that an include may have more files than this process can see.
 	IsPartial bool
-	// ChangedAt is the time of the newest file.
+	// ChangedAt is when a file was last changed, or removed from an included folder.
 	ChangedAt time.Time
 }
 
@@ -38,8 +38,8 @@ func DefaultHost() string {
 	return name
 }
 
-// Parse reads the configuration at path as host sees it, or DefaultHost if host is "". After an [*Error], the File has only its
-// ChangedAt, as far as it was read.
+// Parse reads the configuration at path as host sees it, or DefaultHost if host is "". The error is an [*Error] for the first
+// mistake. The File then has what could be understood.
 func Parse(path, host string) (*File, error) {
 	host = cmp.Or(host, DefaultHost())
 	file := &File{Root: &Statement{At: Position{File: path}}, Host: host, Hosts: map[string]bool{}}
@@ -48,14 +48,11 @@ func Parse(path, host string) (*File, error) {
 		File: file, emit: b.addLine,
 		variables: map[string][]string{"_INSTANCE": {host}, "_HASH": {"#"}, "_BANG": {"!"}, "_RANDOM": {"0"}},
 	}
-	err := s.expandFile(path, 0)
-	if open := b.open[len(b.open)-1]; err == nil && open != file.Root {
-		err = open.At.Errorf("%s: found { without its }", open.Words[0])
+	s.noteMistake(s.expandFile(path, 0))
+	if open := b.open[len(b.open)-1]; open != file.Root {
+		s.noteMistake(open.At.Errorf("%s: found { without its }", open.Words[0]))
 	}
-	if err != nil {
-		return &File{ChangedAt: file.ChangedAt}, err
-	}
-	return file, nil
+	return file, s.mistake
 }
 
 // builder assembles lines into a tree of statements.

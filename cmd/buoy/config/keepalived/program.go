@@ -46,10 +46,8 @@ func newProgram(at vrrpconf.Position, argv, unquotedArgs []string) program {
 	p.flaw, p.argv = command.Repair(argv)
 	if vrrpconf.IsShell(p.argv) {
 		p.argv[2] = killallSignal0Pattern.ReplaceAllString(p.argv[2], "pidof $2")
-		if networkDevicePattern.MatchString(p.argv[2]) && slices.Contains([]string{"sh", "dash"}, path.Base(p.argv[0])) {
-			p.argv[0] = "/bin/bash"
-		}
 	}
+	chooseBashIfNeeded(p.argv)
 	p.text = formatCommandLine(p.argv)
 	switch {
 	case strings.HasPrefix(argv[0], "<"):
@@ -76,6 +74,16 @@ func newProgram(at vrrpconf.Position, argv, unquotedArgs []string) program {
 
 // networkDevicePattern matches the paths with which bash opens a connection. Debian's sh does not know them.
 var networkDevicePattern = regexp.MustCompile(`/dev/(tcp|udp)/`)
+
+// chooseBashIfNeeded replaces sh with bash in argv if its text opens a connection. The shell may follow timeout.
+func chooseBashIfNeeded(argv []string) {
+	if len(argv) > 2 && path.Base(argv[0]) == "timeout" {
+		argv = argv[2:]
+	}
+	if vrrpconf.IsShell(argv) && networkDevicePattern.MatchString(argv[2]) && slices.Contains([]string{"sh", "dash"}, path.Base(argv[0])) {
+		argv[0] = "/bin/bash"
+	}
+}
 
 // killallSignal0Pattern matches `killall -0`, which needs root to find another user's process.
 var killallSignal0Pattern = regexp.MustCompile(`(\S*/)?killall -0 (\w)`)

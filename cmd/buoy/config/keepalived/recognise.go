@@ -82,7 +82,7 @@ func holdsSecret(argv []string) bool {
 }
 
 // tcpRedirectionPattern matches a command that only makes bash open a connection, such as timeout 1 bash -c '< /dev/tcp/HOST/PORT'.
-var tcpRedirectionPattern = regexp.MustCompile("^(?:[^" + shellCharacters + "]* )?< */dev/tcp/([^/ $]+)/([0-9]+)$")
+var tcpRedirectionPattern = regexp.MustCompile(`^(?:\S*timeout \S+ )?(?:\S*\b(?:ba|da)?sh -c )?(?:(?::|true|exec) )?< */dev/tcp/([^/ $]+)/([0-9]+)$`)
 
 // findCheckedAddress returns the host:port of a command that only opens a TCP connection, or "" if the command does
 // something else.
