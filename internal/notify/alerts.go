@@ -23,6 +23,8 @@ type Alerts struct {
 	queue        *alertQueue
 	destinations []*destination // only Run changes them
 
+	departures departures
+
 	// replacements passes the new destinations from Replace to Run. It has room for one value.
 	replacements chan []*destination
 }
@@ -69,11 +71,7 @@ func (a *Alerts) Notify(e fsm.Event) {
 	if len(a.destinations) == 0 && e.Kind == fsm.EventMoved { // Only a problem still matters when a reload adds a destination.
 		return
 	}
-	if e.Kind == fsm.EventRole {
-		for _, d := range a.destinations {
-			d.noteRole(e, time.Now())
-		}
-	}
+	a.departures.recordEvent(e, time.Now())
 	a.queue.recordEvent(e, time.Now())
 	wakeup.Send(a.wake)
 }
@@ -82,7 +80,7 @@ func (a *Alerts) Notify(e fsm.Event) {
 // event, so it takes the present from fetchStatus, which returns what `buoy status` shows.
 func (a *Alerts) Run(ctx context.Context, id Identity, fetchStatus func(context.Context) view.Status) {
 	for _, d := range a.destinations {
-		d.start(ctx)
+		d.start(ctx, &a.departures)
 	}
 	defer func() {
 		for _, d := range a.destinations {
@@ -162,9 +160,12 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 		}
 	}
 	for _, d := range added {
-		d.start(ctx)
+		d.start(ctx, &a.departures)
 	}
 	a.mu.Lock()
+	if len(a.destinations) == 0 { // Only a problem that lasts matters to the first destination.
+		a.queue.forgetMissedOutages()
+	}
 	a.destinations = next
 	a.mu.Unlock()
 }

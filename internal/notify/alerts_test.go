@@ -304,3 +304,29 @@ func TestADelayedMoveSaysWhetherItIsStillTrue(t *testing.T) {
 		}, f)
 	}
 }
+
+func TestASpreadAddressOutdatesOnlyItsOwnMove(t *testing.T) {
+	var gone departures
+	began := time.Now()
+	gone.recordEvent(fsm.Event{Kind: fsm.EventRole, IP: testIdentity.FloatingIPs[1], Was: fsm.VRRPMaster, State: fsm.VRRPBackup}, began.Add(time.Second))
+	for i, ip := range testIdentity.FloatingIPs {
+		if got := gone.hasLeftSince(ip.String(), began); got != (i == 1) {
+			t.Errorf("%s has left: %v", ip, got)
+		}
+	}
+}
+
+func TestPastOutagesDoNotReachTheFirstTarget(t *testing.T) {
+	target := &fakeTarget{}
+	withAlerts(t, func(a *Alerts, log *testutil.Buffer) {
+		for _, phase := range []fsm.Phase{fsm.PhaseBegan, fsm.PhaseOver} {
+			a.Notify(fsm.Event{Kind: fsm.EventNoneEligible, Phase: phase})
+			wait(time.Hour)
+		}
+		a.Replace(newAlerts(withURLs(target), logger(log)))
+		wait(time.Hour)
+		if len(target.titles) > 0 {
+			t.Errorf("got %q", target.titles)
+		}
+	})
+}

@@ -35,13 +35,12 @@ type target interface {
 // destination is a target with its own queue, so that a target that does not answer does not delay the others.
 type destination struct {
 	urlTarget
-	log hclog.Logger
+	log        hclog.Logger
+	departures *departures
 
 	wake    chan struct{} // signals that waiting has changed; has room for one value
 	mu      sync.Mutex
 	waiting []message // at most maxAlerts; messages of the same kind, code and subject keep their order
-	// leftMasterAt is when this node stopped being MASTER; zero if it is MASTER, or never was.
-	leftMasterAt time.Time
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -50,7 +49,8 @@ type destination struct {
 }
 
 // start starts the goroutine that sends the queued messages, until ctx ends or stop is called.
-func (d *destination) start(ctx context.Context) {
+func (d *destination) start(ctx context.Context, gone *departures) {
+	d.departures = gone
 	ctx, d.cancel = context.WithCancel(ctx)
 	d.running.Go(func() { d.sendQueued(ctx) })
 }

@@ -53,7 +53,7 @@ func (id Identity) newMessage(a alert) message {
 		e = asRoleEvent(e)
 	}
 	m := message{
-		Cluster: id.Cluster, Node: id.Node, Kind: string(e.Kind), Code: e.Finding, Subject: e.Subject, From: e.From, Over: a.over,
+		Cluster: id.Cluster, Node: id.Node, Kind: string(e.Kind), Code: e.Finding, Subject: e.Subject, From: e.From, Over: a.over && !a.isStillInFault,
 		Reason: oneline.Of(e.Reason), Term: e.Term, Leader: e.Leader,
 		Since: a.since.UTC(), At: e.At.UTC(), Times: a.times,
 		id: rand.Text(), madeAt: time.Now(), key: newAlertKey(a.event),
@@ -85,11 +85,18 @@ func (id Identity) newMessage(a alert) message {
 
 // describeAlert returns what has happened in one clause, for the title and the first line of a message.
 func (id Identity) describeAlert(a alert) string {
-	isCertain := !isLeaderless(a.event) || a.loss.Kind == view.LossCertain || a.event.From == id.Node // A standby may only be cut off.
-	if a.outages > 0 && isCertain {
-		return fmt.Sprintf("%s (%s since the last alert)", id.describeEvent(a), view.FormatCount(a.outages, "outage"))
+	what := id.describeEvent(a)
+	if a.isStillInFault {
+		what += ", but " + id.Node + " is still in FAULT"
 	}
-	return id.describeEvent(a)
+	if a.outages == 0 {
+		return what
+	}
+	unit := "outage"
+	if isLeaderless(a.event) && a.loss.Kind != view.LossCertain && a.event.From != id.Node { // A standby may only have been cut off.
+		unit = "time"
+	}
+	return fmt.Sprintf("%s (%s since the last alert)", what, view.FormatCount(a.outages, unit))
 }
 
 // describeEvent returns the newest event of a in one clause.
@@ -137,7 +144,8 @@ func (id Identity) describeMove(a alert) string {
 
 // describeFinding returns the statement of a finding for a title, which must name the member.
 func describeFinding(member, statement string) string {
-	statement = oneline.Within(statement, maxStatement)
+	// One character outside of ASCII would encode the whole subject, and hide it from simple filters.
+	statement = strings.ReplaceAll(oneline.Within(statement, maxStatement), "…", "...")
 	if !strings.Contains(statement, member) {
 		return member + ": " + statement
 	}

@@ -32,8 +32,9 @@ func (s *alertState) followLapsedProblem(now time.Time, status view.Status) {
 		l.seen, l.seenSince = seen, now
 		return
 	}
+	isSlowToFind := s.event.Kind == fsm.EventExternalChange || s.event.Kind == fsm.EventClientsCutOff // That may take minutes.
 	switch {
-	case seen.isOver:
+	case seen.isOver && (!isSlowToFind || now.Sub(l.seenSince) >= findingTime):
 		s.lapse, s.active, s.changedAt, s.endDueAt = nil, false, l.seenSince, now
 		s.event.At, s.event.Term, s.event.Leader = l.seenSince, status.Raft.Term, status.Raft.Leader
 	case seen.isSentByOther && (!s.isLastingFinding() || now.Sub(l.seenSince) >= findingTime):

@@ -2,7 +2,9 @@ package notify
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -28,22 +30,33 @@ func (d *destination) markIfLate(m message, now time.Time) message {
 // isOutdated reports whether m is no longer true: a newer message says the opposite, or this node has lost the address that m says it
 // has taken.
 func (d *destination) isOutdated(m message) bool {
+	if m.Kind == string(fsm.EventMoved) {
+		return d.departures.hasLeftSince(m.Subject, m.madeAt)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if m.Kind == string(fsm.EventMoved) {
-		return d.leftMasterAt.After(m.madeAt)
-	}
 	return slices.ContainsFunc(d.waiting, func(newer message) bool { return newer.key == m.key && newer.Over != m.Over })
 }
 
-// noteRole records the change of this node's state that e reports.
-func (d *destination) noteRole(e fsm.Event, now time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+// departures records when this node has stopped being MASTER. It is safe for concurrent use.
+type departures struct {
+	at sync.Map // a time.Time for each Event.IP for which the node is no longer MASTER
+}
+
+func (d *departures) recordEvent(e fsm.Event, now time.Time) {
 	switch {
-	case e.State == fsm.VRRPMaster:
-		d.leftMasterAt = time.Time{}
-	case e.Was == fsm.VRRPMaster:
-		d.leftMasterAt = now
+	case e.Kind == fsm.EventRole && e.State == fsm.VRRPMaster:
+		d.at.Delete(e.IP)
+	case e.Kind == fsm.EventRole && e.Was == fsm.VRRPMaster:
+		d.at.Store(e.IP, now)
 	}
+}
+
+// hasLeftSince reports whether the address has left this node after since, and has not come back.
+func (d *departures) hasLeftSince(address string, since time.Time) bool {
+	ip, _ := netip.ParseAddr(address)                                            // It is the subject of a move.
+	return slices.ContainsFunc([]netip.Addr{ip, {}}, func(key netip.Addr) bool { // The zero Addr stands for all addresses.
+		at, found := d.at.Load(key)
+		return found && at.(time.Time).After(since)
+	})
 }

@@ -25,10 +25,10 @@ func asRoleEvent(e fsm.Event) fsm.Event {
 	return e
 }
 
-// isLeaderless reports whether this node has no leader now, and may have lost the address for that reason.
-func (q *alertQueue) isLeaderless() bool {
-	x := q.states[leaderlessKey]
-	return x != nil && x.active
+// hasOpenFault reports whether this node is in FAULT for a reason of its own, and has sent that.
+func (q *alertQueue) hasOpenFault() bool {
+	x := q.states[alertKey{kind: fsm.EventRole}]
+	return x != nil && x.active && x.notified
 }
 
 // endLeaderlessOutage makes the end of the outage due, because this node has taken the address at now. If the next outage follows

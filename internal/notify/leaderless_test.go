@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -90,7 +91,7 @@ func TestEachOutageIsSent(t *testing.T) {
 	}
 	q.until(time.Hour)
 	const began, over = ": no machine has 203.0.113.10", ": lb1 has 203.0.113.10, after an outage of 20s"
-	q.wants("10s"+began, "20s"+over, "20s: lb1 has taken 203.0.113.10 back", "35s"+began, "45s"+over, "53s"+began, "1m10s"+over,
+	q.wants("10s"+began, "20s"+over, "20s: lb1 has taken 203.0.113.10 back", "35s"+began, "45s"+over, "1m0s"+began, "1m10s"+over,
 		"10m10s: lb1 has 203.0.113.10 again, after 20s without it (2 outages since the last alert) (2 times)",
 		"10m20s: lb1 has taken 203.0.113.10 back (4 times)")
 }
@@ -153,5 +154,33 @@ func TestAPowerCutOfAllMachinesIsAnOutage(t *testing.T) {
 			q.at(tc.moveAt, takenBack())
 			q.wants(tc.want)
 		})
+	}
+}
+
+func TestTheEndOfAnOutageDoesNotEndAnOpenFault(t *testing.T) {
+	q := newQueueTest(t)
+	q.at(0, role(fsm.VRRPFault))
+	q.loseMajority(time.Minute, "lb2", silenceOthers)
+	q.at(2*time.Minute, leaderless("lb2", fsm.PhaseOver, fsm.VRRPFault))
+	due := q.queue.takeDueAlerts(q.now.Add(settleTime), q.status)
+	if len(due) != 1 {
+		t.Fatalf("%d alerts", len(due))
+	}
+	if m := testIdentity.newMessage(due[0]); m.Over || !strings.HasSuffix(m.Title, "but lb1 is still in FAULT") {
+		t.Errorf("%+v", m)
+	}
+}
+
+func TestShortLossesOfTheLeaderGetOneAlert(t *testing.T) {
+	q := newQueueTest(t)
+	for i := range 12 {
+		at := time.Duration(i) * 30 * time.Second
+		q.loseMajority(at, "lb2", silenceOthers)
+		q.at(at+6*time.Second, leaderless("lb2", fsm.PhaseOver, fsm.VRRPBackup))
+		q.at(at+6*time.Second, role(fsm.VRRPBackup))
+	}
+	q.until(time.Hour)
+	if len(q.sent) != 2 {
+		t.Errorf("want one alert and its end: %q", q.sent)
 	}
 }

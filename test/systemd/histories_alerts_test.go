@@ -80,7 +80,7 @@ func TestHistoryLastingWarningsAreMailed(t *testing.T) {
 	lb1.awaitFindingCode(view.HealthWarning, view.PubliclyUnreachable, lb3)
 	time.Sleep(findingTime)
 	facts := []string{
-		"lb2 cannot write to the cloud", "lb3 is unreachable from outside.*", "the configuration on disk is not in use on lb3, .*",
+		"lb2 cannot write to the cloud: the token .*", "lb3 is unreachable from outside.*", "the configuration on disk is not in use on lb3, .*",
 		"failover has been paused .*",
 	}
 	in.wantMails(facts...)

@@ -63,7 +63,8 @@ func (in *inbox) Data(r io.Reader) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.t.Logf("mail: %s\n%s", m.Header.Get("Subject"), body)
-	in.subjects = append(in.subjects, strings.TrimPrefix(m.Header.Get("Subject"), "buoy web: "))
+	_, subject, _ := strings.Cut(m.Header.Get("Subject"), ": ") // The cluster's name comes first.
+	in.subjects = append(in.subjects, subject)
 	in.texts = append(in.texts, strings.Join(strings.Fields(m.Header.Get("Subject")+" "+string(body)), " "))
 	return err
 }
