@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/internal/proc"
+	_ "github.com/buoy-lb/buoy/test/testutil"
 )
 
 // machine is the root folder of a machine's files and processes.

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	_ "github.com/buoy-lb/buoy/test/testutil"
 )
 
 // writeConf writes a keepalived.conf and further files, given as name, text, ….
