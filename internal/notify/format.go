@@ -44,6 +44,7 @@ type message struct {
 	id     string    // the same in each attempt and for each recipient, so that a mailbox can drop copies
 	madeAt time.Time // when the alert was due
 	key    alertKey
+	isEnd  bool // Over is false for the end of an outage if the node is still in FAULT.
 }
 
 // newMessage returns the message for the alert a, as this node sends it.
@@ -56,7 +57,7 @@ func (id Identity) newMessage(a alert) message {
 		Cluster: id.Cluster, Node: id.Node, Kind: string(e.Kind), Code: e.Finding, Subject: e.Subject, From: e.From, Over: a.over && !a.isStillInFault,
 		Reason: oneline.Of(e.Reason), Term: e.Term, Leader: e.Leader,
 		Since: a.since.UTC(), At: e.At.UTC(), Times: a.times,
-		id: rand.Text(), madeAt: time.Now(), key: newAlertKey(a.event),
+		id: rand.Text(), madeAt: time.Now(), key: newAlertKey(a.event), isEnd: a.over,
 	}
 	if e.Kind == fsm.EventRole {
 		m.State = string(e.State)

@@ -32,7 +32,7 @@ func (s *alertState) followLapsedProblem(now time.Time, status view.Status) {
 		l.seen, l.seenSince = seen, now
 		return
 	}
-	isSlowToFind := s.event.Kind == fsm.EventExternalChange || s.event.Kind == fsm.EventClientsCutOff // That may take minutes.
+	isSlowToFind := s.event.Kind == fsm.EventExternalChange // A new leader has to see several thefts.
 	switch {
 	case seen.isOver && (!isSlowToFind || now.Sub(l.seenSince) >= findingTime):
 		s.lapse, s.active, s.changedAt, s.endDueAt = nil, false, l.seenSince, now

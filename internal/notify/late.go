@@ -35,7 +35,7 @@ func (d *destination) isOutdated(m message) bool {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.ContainsFunc(d.waiting, func(newer message) bool { return newer.key == m.key && newer.Over != m.Over })
+	return slices.ContainsFunc(d.waiting, func(newer message) bool { return newer.key == m.key && newer.isEnd != m.isEnd })
 }
 
 // departures records when this node has stopped being MASTER. It is safe for concurrent use.

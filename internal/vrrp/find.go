@@ -81,9 +81,6 @@ func isProgramName(name string) bool {
 
 // findRunningOrEnabled returns each keepalived that runs, and each that the next boot starts with a configuration.
 func findRunningOrEnabled(root string) []Keepalived {
-	if !isInstalled(root) {
-		return nil // The daemon asks all the time, and a look at all processes takes milliseconds.
-	}
 	all := FindRunning(root)
 	for _, unit := range []string{UsualUnit, snapUnit} {
 		if !isEnabled(root, unit) || slices.ContainsFunc(all, func(k Keepalived) bool { return k.Unit == unit }) {
@@ -96,11 +93,11 @@ func findRunningOrEnabled(root string) []Keepalived {
 	return all
 }
 
-// isInstalled reports whether keepalived or a configuration for it is in a usual place.
+// isInstalled reports whether keepalived, its unit or a configuration for it is in a usual place.
 func isInstalled(root string) bool {
 	others, _ := filepath.Glob(root + filepath.Dir(usualConfig) + "/*.conf") // The pattern is valid.
 	places := []string{usualConfig, "/usr/sbin/keepalived", localConfig, localProgram, snapConfig, "/snap/keepalived"}
-	return len(others) > 0 || slices.ContainsFunc(places, func(path string) bool { return mayExist(root + path) })
+	return len(others) > 0 || isEnabled(root, UsualUnit) || slices.ContainsFunc(places, func(path string) bool { return mayExist(root + path) })
 }
 
 // isEnabled reports whether the next boot starts unit. A removed or masked unit keeps the link that enables it.

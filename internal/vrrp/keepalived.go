@@ -39,6 +39,9 @@ func mayAnyMove(root string, all []Keepalived, ip netip.Addr) bool {
 // FindCompetitor returns a keepalived that runs or is enabled, and the first of ips that it is known to move. Setup's list counts only
 // while it is newer than the configuration, because a false warning would never end.
 func FindCompetitor(root string, ips []netip.Addr) (competitor Keepalived, ip netip.Addr, found bool) {
+	if !isInstalled(root) { // Each daemon asks all the time, and a look at all processes takes milliseconds.
+		return Keepalived{}, netip.Addr{}, false
+	}
 	for _, k := range findRunningOrEnabled(root) {
 		config := k.readConfig(root)
 		if list := readList(root); list.changedAt.After(config.changedAt) {

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/internal/proc"
-	_ "github.com/buoy-lb/buoy/test/testutil"
+	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
 
 // machine is the root folder of a machine's files and processes.
@@ -33,7 +33,7 @@ func (m *machine) write(path, text string) {
 	m.t.Helper()
 	path, m.now = m.root+path, m.now.Add(time.Second)
 	err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644))
-	if err := errors.Join(err, os.Chtimes(path, m.now, m.now), os.Chtimes(filepath.Dir(path), m.now, m.now)); err != nil {
+	if err := errors.Join(err, os.Chtimes(path, m.now, m.now)); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -84,6 +84,9 @@ func TestConfigurationAndList(t *testing.T) {
 		"a brace is missing":         {[]string{usualConfig, strings.TrimSuffix(movesIt, "}\n")}, true, true},
 		"mistakes come first":        {[]string{usualConfig, "}\na; b\n\u00a0c\n" + movesIt}, true, true},
 		"an include is unreadable":   {[]string{include, "\x00", usualConfig, "include web.conf\n" + movesIt}, true, true},
+		"a backup is newer":          {[]string{usualConfig, callsOnly + "include *.d", ListPath, listed, usualConfig + ".bak", ""}, true, true},
+		"a line of a no-break space": {[]string{usualConfig, "\u00a0\n\u00a0 # pasted\n" + movesIt}, true, true},
+		"an unusual place":           {[]string{"/etc/default/keepalived", `DAEMON_ARGS="-f /opt/k.conf"`, "/opt/k.conf", movesIt}, true, true},
 		"a sample is left over":      {[]string{localProgram, "", localConfig, sample, usualConfig, movesIt}, true, true},
 		"files include one another":  {[]string{usualConfig, "include *.conf", include, "include *.conf", ListPath, listed}, true, true},
 		"there is no configuration":  {[]string{ListPath, listed}, false, false},
@@ -191,20 +194,6 @@ func TestARunningKeepalivedIsNotBlamedForAnUnusedFile(t *testing.T) {
 	m.run(UsualUnit, "/usr/sbin/keepalived -f /etc/inner.conf")
 	if warns, yields := m.judge(); warns || yields {
 		t.Errorf("warns %v, yields %v", warns, yields)
-	}
-}
-
-func TestARemovedIncludeOutdatesTheList(t *testing.T) {
-	t.Parallel()
-	m := newMachine(t)
-	m.enable(UsualUnit)
-	m.write(usualConfig, "include conf.d/*.conf")
-	m.write("/etc/keepalived/conf.d/db.conf", movesOther)
-	m.write("/etc/keepalived/conf.d/web.conf", movesIt)
-	m.write(ListPath, listed)
-	err := os.Remove(m.root + "/etc/keepalived/conf.d/web.conf")
-	if warns, yields := m.judge(); err != nil || warns || yields {
-		t.Errorf("%v; warns %v, yields %v", err, warns, yields)
 	}
 }
 

@@ -2,6 +2,7 @@ package vrrpconf
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -39,4 +40,18 @@ func TestListMovedIPs(t *testing.T) {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 	}
+}
+
+// FuzzListMovedIPs: the daemon uses what it has understood of any file, so no mistake may cause a panic.
+func FuzzListMovedIPs(f *testing.F) {
+	for _, text := range []string{"\u00a0\n{", "vrrp_instance V {\n\u2003\nnotify \"\nvirtual_ipaddress { \u00a0 }", "}\n$A= \\\n\u00a0\n$A {"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if strings.Contains(text, "include") {
+			return // Other files are not what is tried here.
+		}
+		file, _ := Parse(writeConf(t, text), "lb1")
+		file.ListMovedIPs()
+	})
 }

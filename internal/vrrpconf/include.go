@@ -30,9 +30,6 @@ func (s *source) expandInclude(at Position, pattern string, depth int) error {
 			return at.Errorf("include: %w", err)
 		}
 		s.IsPartial = s.IsPartial || isBehindClosedFolder(p)
-		if len(paths) != 1 || paths[0] != p { // A file may have been removed.
-			s.noteChange(filepath.Dir(p))
-		}
 		for _, path := range paths {
 			if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || slices.Contains(read, path) {
 				continue

@@ -65,16 +65,11 @@ func (s *source) noteMistake(err error) {
 	}
 }
 
-// noteChange records when the file or folder at path was changed.
-func (s *source) noteChange(path string) {
+// expandFile reads the file at path and expands each of its lines. depth is the number of nested includes.
+func (s *source) expandFile(path string, depth int) error {
 	if info, err := os.Stat(path); err == nil && info.ModTime().After(s.ChangedAt) {
 		s.ChangedAt = info.ModTime()
 	}
-}
-
-// expandFile reads the file at path and expands each of its lines. depth is the number of nested includes.
-func (s *source) expandFile(path string, depth int) error {
-	s.noteChange(path)
 	text, err := readFile(path)
 	if err != nil {
 		s.noteMistake(&Error{File: path, Err: err})

@@ -18,7 +18,7 @@ type File struct {
 	MissingIncludes []Position
 	// IsPartial says that an include may have more files than this process can see.
 	IsPartial bool
-	// ChangedAt is when a file was last changed, or removed from an included folder.
+	// ChangedAt is the time of the newest file.
 	ChangedAt time.Time
 }
 
@@ -65,6 +65,7 @@ type builder struct {
 func (b *builder) addLine(at Position, text string) error {
 	in := b.open[len(b.open)-1]
 	switch {
+	case strings.TrimSpace(text) == "": // A line of no-break spaces has no word, and each Statement has one.
 	case text == "{" && b.last == nil:
 		return at.Errorf("found { where a word is expected")
 	case text == "{":

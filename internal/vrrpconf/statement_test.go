@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	_ "github.com/buoy-lb/buoy/test/testutil"
+	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
 
 // writeConf writes a keepalived.conf and further files, given as name, text, ….

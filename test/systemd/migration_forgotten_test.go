@@ -62,7 +62,7 @@ func TestMigrationFindsAnyKeepalived(t *testing.T) {
 	lb1.awaitOutput("setup sees the snap", "buoy setup --print", "is snap.keepalived.daemon")
 
 	const local = "/usr/local/etc/keepalived/keepalived.conf"
-	lb1.run(`systemctl stop snap.keepalived.daemon; mkdir -p /usr/local/etc; mv /etc/keepalived /usr/local/etc
+	lb1.run(`systemctl stop snap.keepalived.daemon; mkdir -p /usr/local/etc/keepalived; mv /etc/keepalived/keepalived.conf ` + local + `
 		systemd-run --unit keepalived-local /usr/local/sbin/keepalived --dont-fork --use-file ` + local)
 	lb1.awaitOutput("setup sees the build from source", "buoy setup --print", "create a paused cluster")
 

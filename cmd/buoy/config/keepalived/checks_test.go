@@ -54,19 +54,20 @@ func TestCommentOnUncheckedHAProxy(t *testing.T) {
 func TestChecksThatNameDevTCP(t *testing.T) {
 	const tcp, bash = `tcp: {address: "127.0.0.1:80"}`, "command: [/bin/bash, -c, "
 	for command, want := range map[string]string{
-		"</dev/tcp/127.0.0.1/80":                         tcp,
-		"< /dev/tcp/127.0.0.1/80":                        tcp,
-		"timeout 1 bash -c '< /dev/tcp/127.0.0.1/80'":    tcp,
-		"/bin/sh -c '<  /dev/tcp/127.0.0.1/80'":          tcp,
-		"echo >/dev/tcp/127.0.0.1/80":                    bash,
-		"/bin/sh -c 'exec 3<>/dev/tcp/127.0.0.1/80'":     bash,
-		"test -e /run/up && </dev/tcp/127.0.0.1/80":      bash,
-		"< /dev/tcp/127.0.0.1/80 && < /dev/tcp/::1/443":  bash,
-		"bash -c 'grep -q ^220 < /dev/tcp/127.0.0.1/80'": "grep -q",
-		"bash -c '! </dev/tcp/127.0.0.1/80'":             "! <",
-		"docker exec lb sh -c '< /dev/tcp/127.0.0.1/80'": "docker, exec, lb, sh",
-		"timeout 1 sh -c 'echo > /dev/tcp/127.0.0.1/80'": "/bin/bash, -c",
-		"< /dev/tcp/127.0.0.1/http":                      bash,
+		"</dev/tcp/127.0.0.1/80":                                     tcp,
+		"< /dev/tcp/127.0.0.1/80":                                    tcp,
+		"timeout 1 bash -c '< /dev/tcp/127.0.0.1/80'":                tcp,
+		"/bin/sh -c '<  /dev/tcp/127.0.0.1/80'":                      tcp,
+		"echo >/dev/tcp/127.0.0.1/80":                                bash,
+		"/bin/sh -c 'exec 3<>/dev/tcp/127.0.0.1/80'":                 bash,
+		"test -e /run/up && </dev/tcp/127.0.0.1/80":                  bash,
+		"< /dev/tcp/127.0.0.1/80 && < /dev/tcp/::1/443":              bash,
+		"bash -c 'grep -q ^220 < /dev/tcp/127.0.0.1/80'":             "grep -q",
+		"bash -c '! </dev/tcp/127.0.0.1/80'":                         "! <",
+		"docker exec lb sh -c '< /dev/tcp/127.0.0.1/80'":             "docker, exec, lb, sh",
+		"timeout 1 sh -c 'echo > /dev/tcp/127.0.0.1/80'":             "/bin/bash, -c",
+		"/usr/bin/env timeout -s 9 2 sh -c '</dev/tcp/127.0.0.1/80'": tcp,
+		"< /dev/tcp/127.0.0.1/http":                                  bash,
 	} {
 		r, err := Convert(writeConf(t, watching(command)+"vrrp_instance V {\ntrack_script {\nchk\n}\n}\n"), Options{Host: "lb1"})
 		if err != nil || !strings.Contains(r.YAML, want) {

@@ -75,11 +75,20 @@ func newProgram(at vrrpconf.Position, argv, unquotedArgs []string) program {
 // networkDevicePattern matches the paths with which bash opens a connection. Debian's sh does not know them.
 var networkDevicePattern = regexp.MustCompile(`/dev/(tcp|udp)/`)
 
-// chooseBashIfNeeded replaces sh with bash in argv if its text opens a connection. The shell may follow timeout.
-func chooseBashIfNeeded(argv []string) {
-	if len(argv) > 2 && path.Base(argv[0]) == "timeout" {
-		argv = argv[2:]
+// wrapperWordPattern matches env and timeout, and their options, signals and durations.
+var wrapperWordPattern = regexp.MustCompile(`^((\S*/)?(env|timeout)|-\S+|[A-Z]+|[0-9.]+[smh]?)$`)
+
+// skipWrappers returns the end of argv that env and timeout run.
+func skipWrappers(argv []string) []string {
+	for len(argv) > 1 && wrapperWordPattern.MatchString(argv[0]) {
+		argv = argv[1:]
 	}
+	return argv
+}
+
+// chooseBashIfNeeded replaces sh with bash in argv if its text opens a connection.
+func chooseBashIfNeeded(argv []string) {
+	argv = skipWrappers(argv)
 	if vrrpconf.IsShell(argv) && networkDevicePattern.MatchString(argv[2]) && slices.Contains([]string{"sh", "dash"}, path.Base(argv[0])) {
 		argv[0] = "/bin/bash"
 	}

@@ -81,14 +81,14 @@ func holdsSecret(argv []string) bool {
 	return config.HoldsSecret(text) || passwordPattern.MatchString(text)
 }
 
-// tcpRedirectionPattern matches a command that only makes bash open a connection, such as timeout 1 bash -c '< /dev/tcp/HOST/PORT'.
-var tcpRedirectionPattern = regexp.MustCompile(`^(?:\S*timeout \S+ )?(?:\S*\b(?:ba|da)?sh -c )?(?:(?::|true|exec) )?< */dev/tcp/([^/ $]+)/([0-9]+)$`)
+// tcpRedirectionPattern matches a command that only makes bash open a connection, such as bash -c '< /dev/tcp/HOST/PORT'.
+var tcpRedirectionPattern = regexp.MustCompile(`^(?:\S*\b(?:ba|da)?sh -c )?(?:(?::|true|exec) )?< */dev/tcp/([^/ $]+)/([0-9]+)$`)
 
 // findCheckedAddress returns the host:port of a command that only opens a TCP connection, or "" if the command does
 // something else.
 func findCheckedAddress(argv []string) string {
 	host, port := "", ""
-	if found := tcpRedirectionPattern.FindStringSubmatch(strings.Join(argv, " ")); found != nil {
+	if found := tcpRedirectionPattern.FindStringSubmatch(strings.Join(skipWrappers(argv), " ")); found != nil {
 		host, port = found[1], found[2]
 	} else if len(argv) == 4 && path.Base(argv[0]) == "nc" && argv[1] == "-z" {
 		host, port = argv[2], argv[3]
