@@ -15,16 +15,18 @@ type outage struct {
 	isReported bool
 }
 
-// notifyOutage emits the beginning and the end of an outage as the finding view.NoLeader about m, which is this node. The beginning
-// waits until an election is overdue, and has the time at which the address was lost. Both events come before the EventRole that has
-// the same cause, and have its State and Reason.
+// notifyOutage emits the beginning and the end of an outage as the finding view.NoLeader about m, which is this node. An
+// EventRole would run the hooks. The beginning waits until an election is overdue, and has the time at which the address was lost.
+//
+// The alert about an outage replaces the alert about the node's FAULT. So both events come before the EventRole that has the same cause,
+// and have its State and Reason.
 func (c *Changes) notifyOutage(s view.Status, m view.Member, now time.Time) {
 	o := &c.outage
 	lasts := s.LeaderID == "" && s.MayLackAddress()
 	if lasts && o.since.IsZero() {
 		o.since = now
 		if len(s.Addresses) > 0 {
-			o.holder = s.Addresses[0].Holder
+			o.holder = s.Addresses[0].Holder // On an own network, one member has all addresses.
 		}
 	}
 	newEvent := func(phase fsm.Phase) fsm.Event {

@@ -61,8 +61,8 @@ func (a *Alerts) Replace(next *Alerts) {
 	a.replacements <- next.destinations
 }
 
-// SetLastRun tells when the previous daemon last ran on this machine. Call it before the first Notify.
-func (a *Alerts) SetLastRun(at time.Time) { a.queue.start.lastRunAt = at }
+// SetLastStop tells by when the previous daemon on this machine had stopped. Call it before the first Notify.
+func (a *Alerts) SetLastStop(by time.Time) { a.queue.start.stoppedBy = by }
 
 // Notify queues e, which is sent if it is worth an alert. It never blocks.
 func (a *Alerts) Notify(e fsm.Event) {

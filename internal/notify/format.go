@@ -137,7 +137,7 @@ func (id Identity) describeMove(a alert) string {
 	case e.From != id.Node:
 		return fmt.Sprintf("%s has taken %s from %s", id.Node, e.Subject, e.From)
 	case !a.downSince.IsZero() && a.status.OnOwnNetwork():
-		return fmt.Sprintf("%s has taken %s back, after an outage of about %v", id.Node, e.Subject, a.since.Sub(a.downSince).Round(time.Second))
+		return fmt.Sprintf("%s has taken %s back, after an outage of at least %v", id.Node, e.Subject, a.since.Sub(a.downSince).Round(time.Second))
 	default:
 		return fmt.Sprintf("%s has taken %s back", id.Node, e.Subject)
 	}

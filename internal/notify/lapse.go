@@ -32,7 +32,8 @@ func (s *alertState) followLapsedProblem(now time.Time, status view.Status) {
 		l.seen, l.seenSince = seen, now
 		return
 	}
-	isSlowToFind := s.event.Kind == fsm.EventExternalChange // A new leader has to see several thefts.
+	// A new leader has to see several thefts, and each move starts the probes of an address again.
+	isSlowToFind := s.event.Kind == fsm.EventExternalChange || s.event.Kind == fsm.EventClientsCutOff
 	switch {
 	case seen.isOver && (!isSlowToFind || now.Sub(l.seenSince) >= findingTime):
 		s.lapse, s.active, s.changedAt, s.endDueAt = nil, false, l.seenSince, now

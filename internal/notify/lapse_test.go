@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -81,14 +82,15 @@ func TestALapsedProblemWithoutAnAlertNeedsNone(t *testing.T) {
 	q.wants()
 }
 
-// TestANewLeaderGetsTimeToNoticeAThief: it needs several thefts for that.
-func TestANewLeaderGetsTimeToNoticeAThief(t *testing.T) {
-	q := newQueueTest(t)
-	q.at(0, fsm.Event{Kind: fsm.EventExternalChange, Subject: "203.0.113.10", Phase: fsm.PhaseBegan})
-	q.showLeader(time.Minute, "lb2", true)
-	q.at(time.Minute, fsm.Event{Kind: fsm.EventExternalChange, Subject: "203.0.113.10", Phase: fsm.PhaseLapsed})
-	q.until(4 * time.Minute)
-	q.status.Warn(view.NewFinding(view.Contested, "contested").At(q.status.Addresses[0].IP))
-	q.until(time.Hour)
-	q.wants("10s: something else keeps moving 203.0.113.10 away")
+func TestANewLeaderGetsTimeForProblemsThatAreSlowToFind(t *testing.T) {
+	for _, code := range []view.Code{view.Contested, view.ClientsCutOff} {
+		q, alert := newQueueTest(t), code.Meaning().Alert
+		q.at(0, fsm.Event{Kind: alert.Kind, Subject: "203.0.113.10", Phase: fsm.PhaseBegan})
+		q.showLeader(time.Minute, "lb2", true)
+		q.at(time.Minute, fsm.Event{Kind: alert.Kind, Subject: "203.0.113.10", Phase: fsm.PhaseLapsed})
+		q.until(4 * time.Minute)
+		q.status.Warn(view.NewFinding(code, "it lasts").At(q.status.Addresses[0].IP))
+		q.until(time.Hour)
+		q.wants("10s: " + fmt.Sprintf(alert.Began, "203.0.113.10"))
+	}
 }

@@ -47,18 +47,22 @@ func (q *alertQueue) endLeaderlessOutage(downSince, now time.Time) {
 // daemonStart finds out whether an address was on no machine while this daemon did not run, as after a power cut of all machines.
 // That is so if the daemon takes the address back from itself as soon as there is a leader.
 type daemonStart struct {
-	lastRunAt time.Time // when the previous daemon last ran, to within settleTime; zero if that is not known
+	stoppedBy time.Time // by when the previous daemon had stopped; zero if that is not known
 	leaderAt  time.Time // when this daemon first had a leader
 }
 
-// recordEvent records e. If e is such a move, it returns since when the address was lost.
+// recordEvent records e. If e is such a move, it returns a time at which the address was certainly lost already. A restart that is
+// too short to be sure of an outage of settleTime does not count.
 func (d *daemonStart) recordEvent(e fsm.Event, now time.Time) (downSince time.Time) {
 	if d.leaderAt.IsZero() && e.Leader != "" {
 		d.leaderAt = now
 	}
-	isTakenBack := e.Kind == fsm.EventMoved && e.From == e.Leader // On an own network, only the leader takes an address.
-	if isTakenBack && now.Sub(d.leaderAt) < settleTime && d.leaderAt.Sub(d.lastRunAt) >= 2*settleTime {
-		return d.lastRunAt
+	// On an own network, only the leader takes an address, so its name is this node's.
+	isTakenFromItself := e.Kind == fsm.EventMoved && e.From == e.Leader
+	// A later move of that kind follows an election, before which this daemon had the address.
+	isFirstClaim := now.Sub(d.leaderAt) < settleTime
+	if isTakenFromItself && isFirstClaim && d.leaderAt.Sub(d.stoppedBy) >= settleTime {
+		return d.stoppedBy
 	}
 	return time.Time{}
 }
@@ -79,7 +83,10 @@ func (id Identity) describeLeaderless(a alert) string {
 
 // describeLeaderlessEnd returns which member has the addresses now, and how long this node was without a leader, in one clause.
 func (id Identity) describeLeaderlessEnd(a alert) string {
-	length := a.until.Sub(a.since).Round(time.Second)
+	length := a.until.Sub(a.since).Round(time.Second).String()
+	if a.mayBeOlder {
+		length = "at least " + length
+	}
 	holder, addresses := a.status.NameConfirmedHolder()
 	switch {
 	case holder == "":

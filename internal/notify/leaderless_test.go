@@ -26,6 +26,7 @@ func takenBack() fsm.Event {
 // loseMajority plays the beginning of an outage, as cluster/events reports it. change may alter the status, in which the daemons of
 // the other members are known to have stopped.
 func (q *queueTest) loseMajority(at time.Duration, holder string, change func(*view.Status)) {
+	q.queue.start.leaderAt = q.begin // This daemon has had a leader.
 	q.until(at + grace)
 	q.status = sampleStatus("layer2", "no leader")
 	q.status.Addresses[0].Holder = holder
@@ -141,15 +142,15 @@ func TestAPowerCutOfAllMachinesIsAnOutage(t *testing.T) {
 		offFor, moveAt time.Duration
 		want           string
 	}{
-		"a power cut":       {"layer2", 5 * time.Minute, time.Second, "1s: lb1 has taken 203.0.113.10 back, after an outage of about 5m1s"},
-		"a restart":         {"layer2", 12 * time.Second, time.Second, "1s: lb1 has taken 203.0.113.10 back"},
+		"a power cut":       {"layer2", 5 * time.Minute, time.Second, "1s: lb1 has taken 203.0.113.10 back, after an outage of at least 5m1s"},
+		"a restart":         {"layer2", 9 * time.Second, time.Second, "1s: lb1 has taken 203.0.113.10 back"},
 		"a later election":  {"layer2", 5 * time.Minute, time.Minute, "1m0s: lb1 has taken 203.0.113.10 back"},
 		"a program's claim": {"command", 5 * time.Minute, time.Second, "1s: lb1 has taken 203.0.113.10 back"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := newQueueTest(t)
 			q.status = sampleStatus(tc.provider, "healthy")
-			q.queue.start.lastRunAt = q.begin.Add(-tc.offFor)
+			q.queue.start.stoppedBy = q.begin.Add(-tc.offFor)
 			q.at(0, role(fsm.VRRPBackup))
 			q.at(tc.moveAt, takenBack())
 			q.wants(tc.want)
@@ -182,5 +183,16 @@ func TestShortLossesOfTheLeaderGetOneAlert(t *testing.T) {
 	q.until(time.Hour)
 	if len(q.sent) != 2 {
 		t.Errorf("want one alert and its end: %q", q.sent)
+	}
+}
+
+func TestADaemonThatStartsInAnOutageKnowsOnlyALowerBound(t *testing.T) {
+	q := newQueueTest(t)
+	q.queue.start.stoppedBy = q.begin.Add(-time.Minute)
+	q.status = sampleStatus("layer2", "no leader")
+	q.at(0, leaderless("lb1", fsm.PhaseBegan, fsm.VRRPFault))
+	q.regainAddress(time.Minute)
+	if len(q.sent) != 3 || !strings.Contains(q.sent[1], "at least 2m0s") || !strings.Contains(q.sent[2], "at least 2m0s") {
+		t.Errorf("sent %q", q.sent)
 	}
 }

@@ -23,10 +23,11 @@ type alertState struct {
 	missedOutages  int       // how many of these times were outages that have lasted settleTime, and have ended without an alert
 	failuresInRow  int       // how often a balancer has failed, each time less than repeatInterval after the previous failure
 
-	lapse     *lapse           // nil unless the problem has had its alert, and this node has stopped leading since
-	statement string           // what the last alert about a finding has stated
-	loss      view.AddressLoss // what the last alert about a lost leader has said of the addresses
-	downSince time.Time        // of a move: see daemonStart
+	lapse      *lapse           // nil unless the problem has had its alert, and this node has stopped leading since
+	statement  string           // what the last alert about a finding has stated
+	loss       view.AddressLoss // what the last alert about a lost leader has said of the addresses
+	downSince  time.Time        // of a move: see daemonStart
+	mayBeOlder bool             // this daemon has started without a leader, so the outage may have begun before since
 }
 
 // recordProblem records an event that is not a move.
@@ -122,10 +123,14 @@ func (s *alertState) dueAt() (time.Time, bool) {
 		return later(s.allowedAt(), s.since.Add(findingTime)), true
 	case s.event.Kind == fsm.EventMoved:
 		return later(s.allowedAt(), s.changedAt), true
-	case s.failuresInRow >= failureThreshold && s.intervalStart.Add(repeatInterval).Before(s.changedAt.Add(settleTime)):
-		return later(s.intervalStart.Add(repeatInterval), s.changedAt), true // Short failures are not outages, so they get one alert.
 	}
-	return later(s.allowedAt(), s.changedAt.Add(settleTime)), true
+	dueIfItLasts := later(s.allowedAt(), s.changedAt.Add(settleTime))
+	// A failure in a row need not last. But a short one is no outage, so it gets only one alert in each interval.
+	dueAsFailureInRow := later(s.intervalStart.Add(repeatInterval), s.changedAt)
+	if s.failuresInRow >= failureThreshold && dueAsFailureInRow.Before(dueIfItLasts) {
+		return dueAsFailureInRow, true
+	}
+	return dueIfItLasts, true
 }
 
 func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
@@ -140,7 +145,10 @@ func (s *alertState) isOutdatedMove(status view.Status) bool {
 
 // takeAlert returns the alert for s and marks it as sent.
 func (s *alertState) takeAlert(now time.Time, status view.Status) alert {
-	a := alert{event: s.event, over: !s.active, since: s.since, until: s.changedAt, times: max(s.times, 1), downSince: s.downSince, status: status}
+	a := alert{
+		event: s.event, over: !s.active, since: s.since, until: s.changedAt, times: max(s.times, 1),
+		downSince: s.downSince, mayBeOlder: s.mayBeOlder, status: status,
+	}
 	if s.active {
 		a.event.Reason = s.updateFacts(status)
 	}

@@ -54,6 +54,15 @@ func FindCompetitor(root string, ips []netip.Addr) (competitor Keepalived, ip ne
 	return Keepalived{}, netip.Addr{}, false
 }
 
+// AdviseOnList returns a sentence, after a full stop, on what to do if setup's list is out of date. It returns "" if keepalived's
+// configuration has ip too.
+func AdviseOnList(root string, ip netip.Addr) string {
+	if slices.ContainsFunc(findRunningOrEnabled(root), func(k Keepalived) bool { return slices.Contains(k.readConfig(root).ips, ip) }) {
+		return ""
+	}
+	return ". If keepalived no longer moves that address, delete " + ListPath + " instead"
+}
+
 // movedIPs is what keepalived's configuration or setup's list says.
 type movedIPs struct {
 	ips        []netip.Addr

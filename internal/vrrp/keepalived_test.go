@@ -206,3 +206,16 @@ func TestAKeepalivedInAnotherNetworkDoesNotCount(t *testing.T) {
 		t.Errorf("%v; found %+v", err, FindRunning(m.root))
 	}
 }
+
+func TestTheAdviceNamesTheListIfOnlyTheListHasTheAddress(t *testing.T) {
+	t.Parallel()
+	for config, want := range map[string]bool{callsOnly: true, movesIt: false} {
+		m := newMachine(t)
+		m.enable(UsualUnit)
+		m.write(usualConfig, config)
+		m.write(ListPath, listed)
+		if got := AdviseOnList(m.root, floatingIP); strings.Contains(got, ListPath) != want {
+			t.Errorf("%q: %q", config, got)
+		}
+	}
+}

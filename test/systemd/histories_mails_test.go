@@ -80,7 +80,7 @@ func TestHistoryAfterKeepalivedPowerCutIsMailed(t *testing.T) {
 	lb3.run("systemctl start buoy")
 	n.switchOn(lb1)
 	testutil.Eventually(t, "a mail has the outage and its length", func() bool {
-		return len(in.listMatching(`^lb1 has taken 10.114.0.100 back, after an outage of about 1m\d+s$`)) == 1
+		return len(in.listMatching(`^lb1 has taken 10.114.0.100 back, after an outage of at least (5\d|1m\d+)s$`)) == 1
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cluster"
+	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/notify"
@@ -27,16 +28,20 @@ func (p *parts) notifyIdentity() notify.Identity {
 	}
 }
 
-// findLastRun returns when a daemon last wrote to the data directory, which it does every datadir.WatchInterval. It returns the zero
-// time if that is not known.
-func findLastRun(dataDir string) (last time.Time) {
+// estimateLastStop returns by when the previous daemon had stopped, or the zero time if there was none. A daemon writes to its data
+// directory every datadir.WatchInterval.
+func estimateLastStop(dataDir string) (by time.Time) {
 	entries, _ := os.ReadDir(dataDir) // datadir.Open reports the errors.
 	for _, entry := range entries {
-		if info, err := entry.Info(); err == nil && info.Mode().IsRegular() && info.ModTime().After(last) {
-			last = info.ModTime()
+		info, err := entry.Info()
+		if err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if nextWrite := info.ModTime().Add(datadir.WatchInterval); nextWrite.After(by) {
+			by = nextWrite
 		}
 	}
-	return last
+	return by
 }
 
 // stopEvent returns the event that says that the daemon stops. ok is false during a restart, which sends no event.

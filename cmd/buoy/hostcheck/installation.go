@@ -94,7 +94,8 @@ func FindForgottenKeepalived(root, member string, status view.Status) []view.Fin
 		return nil
 	}
 	f := view.NewSharedFinding(view.Keepalived, member, "keepalived is running or enabled on {subject}, and its configuration has %s too", ip)
-	return []view.Finding{f.Advise("turn it off there: %s", remedy.Commandf("sudo systemctl disable --now %s", cmp.Or(k.Unit, vrrp.UsualUnit)))}
+	disable := remedy.Commandf("sudo systemctl disable --now %s", cmp.Or(k.Unit, vrrp.UsualUnit))
+	return []view.Finding{f.Advise("turn it off there: %s%s", disable, vrrp.AdviseOnList(root, ip))}
 }
 
 // HAProxyHost returns this machine's addresses in the form that package haproxycfg takes.

@@ -67,6 +67,7 @@ func TestChecksThatNameDevTCP(t *testing.T) {
 		"docker exec lb sh -c '< /dev/tcp/127.0.0.1/80'":             "docker, exec, lb, sh",
 		"timeout 1 sh -c 'echo > /dev/tcp/127.0.0.1/80'":             "/bin/bash, -c",
 		"/usr/bin/env timeout -s 9 2 sh -c '</dev/tcp/127.0.0.1/80'": tcp,
+		"nice env LC_ALL=C sh -ec 'echo >/dev/tcp/127.0.0.1/80'":     "/bin/bash, -ec",
 		"< /dev/tcp/127.0.0.1/http":                                  bash,
 	} {
 		r, err := Convert(writeConf(t, watching(command)+"vrrp_instance V {\ntrack_script {\nchk\n}\n}\n"), Options{Host: "lb1"})

@@ -75,10 +75,10 @@ func newProgram(at vrrpconf.Position, argv, unquotedArgs []string) program {
 // networkDevicePattern matches the paths with which bash opens a connection. Debian's sh does not know them.
 var networkDevicePattern = regexp.MustCompile(`/dev/(tcp|udp)/`)
 
-// wrapperWordPattern matches env and timeout, and their options, signals and durations.
-var wrapperWordPattern = regexp.MustCompile(`^((\S*/)?(env|timeout)|-\S+|[A-Z]+|[0-9.]+[smh]?)$`)
+// wrapperWordPattern matches env, nice and timeout, and their options, variables, signals and durations.
+var wrapperWordPattern = regexp.MustCompile(`^((\S*/)?(env|nice|timeout)|-\S+|\w+=\S*|[A-Z]+|[0-9.]+[smhd]?)$`)
 
-// skipWrappers returns the end of argv that env and timeout run.
+// skipWrappers returns the end of argv that env, nice and timeout run.
 func skipWrappers(argv []string) []string {
 	for len(argv) > 1 && wrapperWordPattern.MatchString(argv[0]) {
 		argv = argv[1:]
@@ -89,7 +89,7 @@ func skipWrappers(argv []string) []string {
 // chooseBashIfNeeded replaces sh with bash in argv if its text opens a connection.
 func chooseBashIfNeeded(argv []string) {
 	argv = skipWrappers(argv)
-	if vrrpconf.IsShell(argv) && networkDevicePattern.MatchString(argv[2]) && slices.Contains([]string{"sh", "dash"}, path.Base(argv[0])) {
+	if slices.Contains([]string{"sh", "dash"}, path.Base(argv[0])) && slices.ContainsFunc(argv, networkDevicePattern.MatchString) {
 		argv[0] = "/bin/bash"
 	}
 }
