@@ -67,7 +67,7 @@ func TestMigrationFindsAnyKeepalived(t *testing.T) {
 	lb1.awaitOutput("setup sees the build from source", "buoy setup --print", "create a paused cluster")
 
 	lb1.run("rm " + local)
-	shown := lb1.runAndLog("buoy setup --yes --ip 10.114.0.101")
+	shown := lb1.runAndLog("buoy setup --yes --listen 10.114.0.2 --ip 10.114.0.101")
 	if !strings.Contains(shown, "cannot find its configuration") || !strings.Contains(shown, "is formed") {
 		t.Error("want a warning, and a cluster")
 	}
