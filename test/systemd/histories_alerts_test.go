@@ -122,3 +122,14 @@ func TestHistoryMailsOfAMonth(t *testing.T) {
 		t.Error("want only mails about moves")
 	}
 }
+
+func TestHistorySlowMailServer(t *testing.T) {
+	s, _ := onDigitalOcean(t, time.Second)
+	s.setUp()
+	s.awaitGreen()
+	in := s.sendAlertsByMail()
+	in.scanTime.Store(int64(50 * time.Second))
+	s.machines[0].runs("buoy transfer lb2; buoy alert test")
+	time.Sleep(time.Minute) // A copy would have arrived by now.
+	in.wantMails("a test: nothing has happened", "lb2 has taken .* from lb1")
+}

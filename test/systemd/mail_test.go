@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/emersion/go-smtp"
 )
@@ -21,6 +23,7 @@ const mailURL = "smtp://" + router + ":2525/?from=buoy@example.com&to=ops@exampl
 // inbox is a mail server that all machines reach. It is also each of its sessions.
 type inbox struct {
 	t        *testing.T
+	scanTime atomic.Int64 // how long the server takes to confirm a mail, as a time.Duration
 	mu       sync.Mutex
 	subjects []string
 	texts    []string // the subject and the body of each mail, in one line
@@ -60,6 +63,7 @@ func (in *inbox) Data(r io.Reader) error {
 		return err
 	}
 	body, err := io.ReadAll(quotedprintable.NewReader(m.Body))
+	time.Sleep(time.Duration(in.scanTime.Load()))
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.t.Logf("mail: %s\n%s", m.Header.Get("Subject"), body)
