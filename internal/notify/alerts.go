@@ -119,7 +119,7 @@ func (a *Alerts) nextDueAt() (time.Time, bool) {
 
 // sendDueAlerts passes the alerts that are due to each destination.
 func (a *Alerts) sendDueAlerts(ctx context.Context, id Identity, fetchStatus func(context.Context) view.Status) {
-	now := time.Now() // The status may take a second. What happens meanwhile needs a newer one.
+	now := time.Now() // Fetching the status may take a second. An event in that time waits for the next status.
 	status := fetchStatus(ctx)
 	a.mu.Lock()
 	due := a.queue.takeDueAlerts(now, status)
@@ -147,12 +147,12 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 		}
 	}
 	for _, old := range removed {
-		heirs := slices.DeleteFunc(slices.Clone(added), func(d *destination) bool { return !d.inherits(old, removed) })
+		receivers := slices.DeleteFunc(slices.Clone(added), func(d *destination) bool { return !d.inherits(old, removed) })
 		for _, m := range old.stop() {
-			if len(heirs) == 0 {
+			if len(receivers) == 0 {
 				old.log.Warn("its target was removed: an alert was not sent", "title", m.Title)
 			}
-			for _, d := range heirs {
+			for _, d := range receivers {
 				if !slices.Contains(d.waiting, m) { // The same alert may have waited for several removed destinations.
 					d.enqueueMessage(m)
 				}
@@ -170,8 +170,8 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 	a.mu.Unlock()
 }
 
-// inherits reports whether the new destination d gets the alerts that wait for old, which is one of the removed destinations. A
-// recipient whose URL was only edited gets its own alerts, because it has had those that wait for the others.
+// inherits reports whether the new destination d gets the alerts that wait for old, which is one of the removed destinations. If the
+// URL of a recipient was only edited, the recipient gets only its own queue: it has already received what waits for the others.
 func (d *destination) inherits(old *destination, removed []*destination) bool {
 	hasSameRecipient := func(other *destination) bool { return d.recipient != "" && other.recipient == d.recipient }
 	return hasSameRecipient(old) || !slices.ContainsFunc(removed, hasSameRecipient)

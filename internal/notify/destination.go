@@ -36,7 +36,7 @@ type target interface {
 type destination struct {
 	urlTarget
 	log        hclog.Logger
-	departures *departures
+	departures *departures // shared by all destinations
 
 	wake    chan struct{} // signals that waiting has changed; has room for one value
 	mu      sync.Mutex
@@ -49,8 +49,8 @@ type destination struct {
 }
 
 // start starts the goroutine that sends the queued messages, until ctx ends or stop is called.
-func (d *destination) start(ctx context.Context, gone *departures) {
-	d.departures = gone
+func (d *destination) start(ctx context.Context, departures *departures) {
+	d.departures = departures
 	ctx, d.cancel = context.WithCancel(ctx)
 	d.running.Go(func() { d.sendQueued(ctx) })
 }

@@ -44,7 +44,7 @@ type message struct {
 	id     string    // the same in each attempt and for each recipient, so that a mailbox can drop copies
 	madeAt time.Time // when the alert was due
 	key    alertKey
-	isEnd  bool // Over is false for the end of an outage if the node is still in FAULT.
+	isEnd  bool // like Over, but also true for the end of an outage after which the node is still in FAULT
 }
 
 // newMessage returns the message for the alert a, as this node sends it.

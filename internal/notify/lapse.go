@@ -32,7 +32,7 @@ func (s *alertState) followLapsedProblem(now time.Time, status view.Status) {
 		l.seen, l.seenSince = seen, now
 		return
 	}
-	// A new leader has to see several thefts, and each move starts the probes of an address again.
+	// A new leader has to see the address moved away several times, and each move starts the probes of an address again.
 	isSlowToFind := s.event.Kind == fsm.EventExternalChange || s.event.Kind == fsm.EventClientsCutOff
 	switch {
 	case seen.isOver && (!isSlowToFind || now.Sub(l.seenSince) >= findingTime):
@@ -54,7 +54,7 @@ func viewProblem(e fsm.Event, status view.Status) problemView {
 	}
 	isSent := exists
 	if e.Kind == fsm.EventFinding {
-		isSent = exists && slices.ContainsFunc(status.ShownProblems(), cause.IsSame) && !status.IsCoveredByAlert(cause)
+		isSent = exists && slices.ContainsFunc(status.ShownProblems(), cause.IsSame) && !status.NeedsNoAlert(cause)
 	}
 	leader, _ := status.Member(status.Raft.Leader)
 	return problemView{

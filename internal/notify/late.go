@@ -13,7 +13,7 @@ import (
 // A target may accept a message hours after it was due. People still want to know what has happened, so the message is sent, but it
 // must not pass for the present.
 
-// markIfLate returns m, which is next in the queue, with the time that it is about if that has passed.
+// markIfLate returns m, which is next in the queue. If m is late or no longer true, its text and title then say so.
 func (d *destination) markIfLate(m message, now time.Time) message {
 	isOutdated := d.isOutdated(m)
 	if now.Sub(m.madeAt) < settleTime && !isOutdated {
@@ -54,8 +54,9 @@ func (d *departures) recordEvent(e fsm.Event, now time.Time) {
 
 // hasLeftSince reports whether the address has left this node after since, and has not come back.
 func (d *departures) hasLeftSince(address string, since time.Time) bool {
-	ip, _ := netip.ParseAddr(address)                                            // It is the subject of a move.
-	return slices.ContainsFunc([]netip.Addr{ip, {}}, func(key netip.Addr) bool { // The zero Addr stands for all addresses.
+	ip, _ := netip.ParseAddr(address) // The subject of a move is always valid.
+	var allAddresses netip.Addr       // as in Event.IP
+	return slices.ContainsFunc([]netip.Addr{ip, allAddresses}, func(key netip.Addr) bool {
 		at, found := d.at.Load(key)
 		return found && at.(time.Time).After(since)
 	})

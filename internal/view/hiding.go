@@ -70,8 +70,8 @@ func (f Finding) repeatsCloudError(other Finding) bool {
 	return false
 }
 
-// IsCoveredByAlert reports whether f needs no alert: the fault behind it causes another one, or is expected during a drain.
-func (s Status) IsCoveredByAlert(f Finding) bool {
+// NeedsNoAlert reports whether the fault behind f causes another alert, or is expected during a drain.
+func (s Status) NeedsNoAlert(f Finding) bool {
 	m, _ := s.Member(f.Member)
 	if m.State == StateDrained && f.Code == FailedCheck { // If the member still has clients, another finding says what they get.
 		return true
