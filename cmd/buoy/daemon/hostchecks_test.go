@@ -69,3 +69,15 @@ func TestWakeConfirmsNothingEarly(t *testing.T) {
 		wantAfterWakes(1) // A wake still shows at once that a finding is over.
 	})
 }
+
+// TestAReloadDropsOnlyItsOwnFinding: the same check also finds units that are disabled.
+func TestAReloadDropsOnlyItsOwnFinding(t *testing.T) {
+	disabled := view.NewFinding(view.UnitDisabled, "disabled")
+	c := &hostCheck{}
+	c.dropFindings(view.WouldNotStart) // The check has not run yet.
+	c.confirmed.Store(&[]view.Finding{view.NewFinding(view.WouldNotStart, "a typo"), disabled})
+	c.dropFindings(view.WouldNotStart)
+	if got := c.confirmedFindings(); !reflect.DeepEqual(got, []view.Finding{disabled}) {
+		t.Errorf("%+v", got)
+	}
+}

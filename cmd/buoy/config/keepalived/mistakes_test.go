@@ -6,32 +6,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-// writeConf writes a keepalived.conf and further files, given as name, text, ….
-func writeConf(t *testing.T, text string, others ...string) (path string) {
+// writeConf writes a keepalived.conf into a folder of its own.
+func writeConf(t *testing.T, text string) (path string) {
 	t.Helper()
-	dir := t.TempDir()
-	for i, name := range append([]string{"keepalived.conf"}, everySecond(others, 0)...) {
-		content := text
-		if i > 0 {
-			content = others[2*i-1]
-		}
-		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return filepath.Join(dir, "keepalived.conf")
-}
-
-func everySecond(list []string, from int) (out []string) {
-	for i := from; i < len(list); i += 2 {
-		out = append(out, list[i])
-	}
-	return out
+	path = filepath.Join(t.TempDir(), "keepalived.conf")
+	testutil.WriteFile(t, path, text, 0o600)
+	return path
 }
 
 // Errors have the line number, but not the text, which may be secret.
