@@ -4,6 +4,7 @@ package systemd
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -112,4 +113,36 @@ func TestHistoryAfterKeepalivedMaintenanceIsMailedTruly(t *testing.T) {
 	lb2.run("buoy undrain")
 	lb1.awaitStatus("there is a spare", func(v view.Status) bool { return v.Next != nil })
 	in.wantMails("resolved: no other member can take over the address")
+}
+
+// TestHistoryAfterKeepalivedStandbyMailsAnOutage: the holder loses power while the witness is away, and the mail server greylists.
+func TestHistoryAfterKeepalivedStandbyMailsAnOutage(t *testing.T) {
+	n := migrate(t, false, "10.114.0.100/20")
+	lb1, lb3 := n.machines[0], n.machines[2]
+	in := n.sendMail()
+	lb3.run("systemctl stop buoy")
+	in.wantMails("lb3 does not answer")
+	in.isGreylisting.Store(true)
+	lb1.cutPower()
+	in.wantMails("no machine has 10.114.0.100")
+	lb3.run("systemctl start buoy")
+	in.wantMails(`lb2 has 10.114.0.100, after an outage of \d+s`, "lb2 has taken 10.114.0.100 from lb1", "lb1 does not answer")
+}
+
+// TestHistoryAfterKeepalivedMailsThroughTheFloatingIP: the mail about an outage can arrive only after its end.
+func TestHistoryAfterKeepalivedMailsThroughTheFloatingIP(t *testing.T) {
+	n := migrate(t, false, "10.114.0.100/20")
+	lb1, lb2, lb3 := n.machines[0], n.machines[1], n.machines[2]
+	in := n.sendMail()
+	runOnAll(n.machines[:2], `printf 'listen mail\n mode tcp\n bind :2525\n server relay `+router+`:2525\n' >>/etc/haproxy/haproxy.cfg
+		systemctl reload haproxy; sed -i 's/`+router+`/10.114.0.100/' /etc/buoy/alerts; buoy reload`)
+	lb3.run("systemctl stop buoy")
+	in.wantMails("lb3 does not answer")
+	n.rebootFor(lb2, 20*time.Second)
+	testutil.Eventually(t, "all three mails have arrived", func() bool { return len(in.list()) >= 3 })
+	in.wantLastMail("no machine has|after an outage", "after an outage")
+	in.wantMails(`no machine has 10.114.0.100 \(outdated, from .*\)`, `lb1 has 10.114.0.100, after an outage of \d+s`, "lb1 has taken 10.114.0.100 back")
+	lb1.awaitStatus("no warning about alerts is left", func(v view.Status) bool {
+		return !slices.ContainsFunc(v.Problems, func(f view.Finding) bool { return f.Code == view.CannotAlert })
+	})
 }

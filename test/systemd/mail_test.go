@@ -22,11 +22,12 @@ const mailURL = "smtp://" + router + ":2525/?from=buoy@example.com&to=ops@exampl
 
 // inbox is a mail server that all machines reach. It is also each of its sessions.
 type inbox struct {
-	t        *testing.T
-	scanTime atomic.Int64 // how long the server takes to confirm a mail, as a time.Duration
-	mu       sync.Mutex
-	subjects []string
-	texts    []string // the subject and the body of each mail, in one line
+	t             *testing.T
+	isGreylisting atomic.Bool  // the next recipient is refused once
+	scanTime      atomic.Int64 // how long the server takes to confirm a mail, as a time.Duration
+	mu            sync.Mutex
+	subjects      []string
+	texts         []string // the subject and the body of each mail, in one line
 }
 
 func startMailServer(t *testing.T) *inbox {
@@ -50,7 +51,10 @@ func (*inbox) Logout() error                        { return nil }
 // closedMailbox is a recipient that the inbox refuses.
 const closedMailbox = "gone@example.com"
 
-func (*inbox) Rcpt(to string, _ *smtp.RcptOptions) error {
+func (in *inbox) Rcpt(to string, _ *smtp.RcptOptions) error {
+	if in.isGreylisting.Swap(false) {
+		return &smtp.SMTPError{Code: 450, Message: "try again later"}
+	}
 	if to == closedMailbox {
 		return &smtp.SMTPError{Code: 550, Message: "no such mailbox"}
 	}
