@@ -72,7 +72,11 @@ func (id Identity) newMessage(a alert) message {
 	if !a.over {
 		fmt.Fprintf(&b, "Why: %s.\n", m.Reason)
 	}
-	fmt.Fprintf(&b, "Since: %s.\n", m.Since.Format(timeStamp))
+	since := m.Since.Format(timeStamp)
+	if a.mayBeOlder {
+		since += ", or earlier"
+	}
+	fmt.Fprintf(&b, "Since: %s.\n", since)
 	if a.over {
 		fmt.Fprintf(&b, "Until: %s, %v later.\n", a.until.UTC().Format(timeStamp), a.until.Sub(a.since).Round(time.Second))
 	}

@@ -24,6 +24,12 @@ type problemView struct {
 	isOver, isSentByOther bool
 }
 
+// timesToFind has how long a new leader may take to find a problem, if that is longer than two looks at its status.
+var timesToFind = map[fsm.EventKind]time.Duration{
+	fsm.EventExternalChange: findingTime, // It has to see the address moved away several times.
+	fsm.EventClientsCutOff:  time.Minute, // Each move starts the probes of the address again.
+}
+
 // followLapsedProblem ends the problem of s if the leader no longer has it, and forgets it once another leader has sent it.
 func (s *alertState) followLapsedProblem(now time.Time, status view.Status) {
 	l, seen := s.lapse, viewProblem(s.event, status)
@@ -32,10 +38,8 @@ func (s *alertState) followLapsedProblem(now time.Time, status view.Status) {
 		l.seen, l.seenSince = seen, now
 		return
 	}
-	// A new leader has to see the address moved away several times, and each move starts the probes of an address again.
-	isSlowToFind := s.event.Kind == fsm.EventExternalChange || s.event.Kind == fsm.EventClientsCutOff
 	switch {
-	case seen.isOver && (!isSlowToFind || now.Sub(l.seenSince) >= findingTime):
+	case seen.isOver && now.Sub(l.seenSince) >= timesToFind[s.event.Kind]:
 		s.lapse, s.active, s.changedAt, s.endDueAt = nil, false, l.seenSince, now
 		s.event.At, s.event.Term, s.event.Leader = l.seenSince, status.Raft.Term, status.Raft.Leader
 	case seen.isSentByOther && (!s.isLastingFinding() || now.Sub(l.seenSince) >= findingTime):

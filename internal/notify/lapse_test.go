@@ -83,14 +83,27 @@ func TestALapsedProblemWithoutAnAlertNeedsNone(t *testing.T) {
 }
 
 func TestANewLeaderGetsTimeForProblemsThatAreSlowToFind(t *testing.T) {
-	for _, code := range []view.Code{view.Contested, view.ClientsCutOff} {
+	for code, foundAfter := range map[view.Code]time.Duration{view.Contested: 3 * time.Minute, view.ClientsCutOff: 50 * time.Second} {
 		q, alert := newQueueTest(t), code.Meaning().Alert
 		q.at(0, fsm.Event{Kind: alert.Kind, Subject: "203.0.113.10", Phase: fsm.PhaseBegan})
 		q.showLeader(time.Minute, "lb2", true)
 		q.at(time.Minute, fsm.Event{Kind: alert.Kind, Subject: "203.0.113.10", Phase: fsm.PhaseLapsed})
-		q.until(4 * time.Minute)
+		q.until(time.Minute + foundAfter)
 		q.status.Warn(view.NewFinding(code, "it lasts").At(q.status.Addresses[0].IP))
 		q.until(time.Hour)
 		q.wants("10s: " + fmt.Sprintf(alert.Began, "203.0.113.10"))
 	}
+}
+
+// TestTheEndOfALapsedOutageHidesNoSecondOne: the outage itself has moved the leadership.
+func TestTheEndOfALapsedOutageHidesNoSecondOne(t *testing.T) {
+	q := newQueueTest(t)
+	cutOff := func(at time.Duration, p fsm.Phase) {
+		q.at(at, fsm.Event{Kind: fsm.EventClientsCutOff, Subject: "203.0.113.10", Phase: p})
+	}
+	cutOff(0, fsm.PhaseBegan)
+	cutOff(time.Minute, fsm.PhaseLapsed)
+	cutOff(4*time.Minute, fsm.PhaseBegan)
+	q.until(time.Hour)
+	q.wants("10s: clients do not reach 203.0.113.10", "2m10s: clients reach 203.0.113.10 again", "4m10s: clients do not reach 203.0.113.10")
 }
