@@ -64,14 +64,6 @@ func (a *address) unansweredOrder(place placement.Placement, state fsm.State, no
 	return order
 }
 
-// hasOrderForOther reports whether an unanswered order names another member than place.Member. The cloud may have carried that
-// order out, so the address must be verified before it is sent elsewhere.
-func (a *address) hasOrderForOther(place placement.Placement, state fsm.State, now time.Time) bool {
-	order := a.unansweredOrder(place, state, now)
-	const verified, verifiedHolder = false, "" // the cloud has not been asked yet
-	return placement.NextStep(place.Member, order.To, verified, verifiedHolder) == placement.StepVerify
-}
-
 // lateOrderWindow is how long the cloud may take to carry out a request that it has not answered.
 const lateOrderWindow = 45 * time.Second
 

@@ -1,0 +1,132 @@
+package cluster
+
+import "time"
+
+// action is what a leader does next about one address.
+type action string
+
+const (
+	actionWait    action = "wait"    // do nothing until the loop has news, such as the end of a call or a commit
+	actionCancel  action = "cancel"  // cancel the call of the Claimer that is under way; a later step starts the next call
+	actionAbandon action = "abandon" // delete the address's order from the log
+	actionVerify  action = "verify"  // ask the cloud where the address is, and write nothing
+	actionClaim   action = "claim"   // make sure that the address is at its target, and move it there if it is not
+)
+
+// addressFacts is what a leader knows when it chooses the next action for one address. Each string is a member's ID.
+type addressFacts struct {
+	now time.Time
+	due time.Time // of the next routine verification or, after a failed call, of the next attempt
+
+	// Where the address belongs, and what is known about where it is: see holder.go.
+	target         string // where placement.Decide wants the address
+	mustLeave      bool   // placement.Decide forbids a write: see placement.Placement.Leave
+	holder         string // according to fsm.State.HolderOf
+	recordedHolder string // according to fsm.State.Claims
+	wasObserved    bool   // the cloud has said in this term where the address is
+	isConfirmed    bool   // the cloud has shown the address at the target
+	needsReclaim   bool   // the provider has asked for a new claim, although nothing has moved the address
+	mayBeMovedAway bool   // it is to move because of lost probes, and the cloud has not been asked since they got lost
+
+	// Earlier orders. Each is "" if there is no such order.
+	unansweredTo string // the target of an order that the cloud may have carried out without an answer
+	transferTo   string // the target of an operator's transfer that the cloud has not accepted yet
+
+	// The calls of the Claimer. At most one is under way for an address.
+	isVerifying bool
+	claim       *runningClaim // nil if no claim is under way
+	hasFailed   bool          // the last call has failed
+
+	// What keeps this node from acting.
+	isWitness       bool
+	isHandingOver   bool // this node is passing the leadership on
+	hasUncommitted  bool // a move, a refusal or an operator's request has yet to be committed
+	partnerVerifies bool // in a pair, this node cannot reach the cloud, and its partner can and may be asked to lead
+
+	// What this node needs in order to write.
+	hasClusterID bool
+	canClaim     bool // the target is this node, or a member for which this node can claim: see canClaimFor
+	reachesCloud bool
+	isBestLeader bool // it comes first in placement.Leaders; that matters only if it does not reach the cloud
+}
+
+// runningClaim is what chooseAction knows about a claim that is under way.
+type runningClaim struct {
+	to               string // the ID of the member that the claim is for
+	isSent           bool   // its request may have left this machine
+	isOrderOpen      bool   // the log has its order, and no answer of the cloud
+	isMemberEligible bool   // the member to is still eligible
+}
+
+// chooseAction returns the next action for an address, and when that action is due. The first case that applies wins.
+// It reads no clock, and changes nothing.
+//
+// In an ordinary failover, no case applies before the case that is marked so. Once the claim is under way, the action
+// is to wait. At rest no case applies at all.
+func chooseAction(facts addressFacts) (next action, due time.Time) {
+	claim := facts.claim
+	isIdle := claim == nil && !facts.isVerifying
+	switch {
+	case facts.isWitness:
+		return actionWait, facts.now // A witness never calls the cloud.
+
+	// A claim is under way, but its member is no longer the target.
+	case claim != nil && claim.isSent && claim.isOrderOpen && claim.isMemberEligible &&
+		facts.target == facts.recordedHolder:
+		// The address could stay after all, but the cloud probably has the request. Without the answer, the move would
+		// later be taken for a drift, and undone.
+		return actionWait, facts.now
+	case claim != nil && claim.to != facts.target:
+		return actionCancel, facts.now // It would bring the address to the wrong member.
+
+	// The log comes before any new call.
+	case isIdle && facts.isHandingOver:
+		return actionWait, facts.now // A call adds entries, and the next leader must have the last entry.
+	case isIdle && facts.hasUncommitted:
+		return actionWait, facts.now // The target was chosen without that entry, and may change with it.
+	case isIdle && facts.transferTo != "" && facts.transferTo != facts.target && !facts.mustLeave:
+		return actionAbandon, facts.now // The member that the operator has chosen is no longer eligible.
+
+	// This node must not write.
+	case facts.mustLeave:
+		return facts.onlyVerify() // For example, there is a pause, or no member is eligible.
+	case !facts.hasClusterID:
+		return facts.onlyVerify() // The first entries of a new cluster are not committed, and may include a pause.
+	case facts.holder == "" && !facts.wasObserved:
+		return facts.onlyVerify() // The target is a guess, because a healthy member may have the address already.
+	case !facts.canClaim:
+		return facts.onlyVerify() // The target must lead, and claim the address itself.
+	case facts.partnerVerifies:
+		return facts.onlyVerify() // The partner asks the cloud for this node, and leads if a write is due.
+	case !facts.reachesCloud && !facts.isBestLeader:
+		return facts.onlyVerify() // The write would probably fail, so a better leader takes over.
+	case facts.mayBeMovedAway:
+		return facts.onlyVerify() // Probes also get lost if somebody has moved the address away from a healthy holder.
+	case facts.unansweredTo != "" && facts.unansweredTo != facts.target:
+		return facts.onlyVerify() // That order may have moved the address, which must be known before the next order.
+
+	// This node may write.
+	case claim != nil:
+		return actionWait, facts.now // The claim for the target is under way.
+	case facts.isVerifying:
+		return actionCancel, facts.now // A verification cannot move the address, so it must not hold up a claim.
+	case facts.hasFailed:
+		return actionClaim, facts.due // The cloud gets a rest between two attempts: see retry.go.
+	case !facts.isConfirmed:
+		return actionClaim, facts.now // The ordinary failover: the address has not reached its target.
+	case facts.needsReclaim:
+		return actionClaim, facts.now // The target is about to lose the address, or has lost it.
+	}
+	return actionClaim, facts.due // The claim verifies the address first, and writes only if it finds a drift.
+}
+
+// onlyVerify returns the action of a node that must not write. Such a node gives up a claim that it has begun.
+func (f addressFacts) onlyVerify() (next action, due time.Time) {
+	switch {
+	case f.claim != nil:
+		return actionCancel, f.now
+	case f.isVerifying:
+		return actionWait, f.now
+	}
+	return actionVerify, f.due
+}
