@@ -79,7 +79,7 @@ func TestPauseBeforeTheRequest(t *testing.T) {
 		order := fsm.Order{IP: testIP, To: lb1.member.ID, Code: fsm.MoveDrift}
 		var fence assigner.Fence
 		w.must(lb1.callOnLoop(context.Background(), func(l *loop) error {
-			fence, _ = l.newFence(l.lead, &order, true)
+			fence = (&claimFence{node: l.Node, lead: l.lead, order: order, logsOrder: true}).takeTicket
 			return nil
 		}))
 		w.pauseMoves()

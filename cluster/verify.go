@@ -16,28 +16,34 @@ import (
 const outdatedVerifyInterval = time.Second
 
 // verifyAddress asks the cloud who has the address, and writes nothing.
-func (l *loop) verifyAddress(p placement.Placement, state fsm.State, now time.Time) {
-	a, o := l.lead.addresses[p.IP], l.addEarlierAttempts(l.orderFor(p, state, now))
-	open, last := a.unansweredOrder(p, state, now), l.loadMemory(p.IP, state).Move
-	a.drift.rescheduleIfDue(now)
+func (l *loop) verifyAddress(place placement.Placement, state fsm.State, now time.Time) {
+	addr := l.lead.addresses[place.IP]
+	order := l.addEarlierAttempts(l.orderFor(place, state, now))
+	unanswered := addr.unansweredOrder(place, state, now)
+	lastMove := l.loadMemory(place.IP, state).Move
+	addr.drift.rescheduleIfDue(now)
 	l.startBarrierIfStale()
-	verifier, mayMove := l.lead.verifier, !a.isConfirmed() || a.mustVerify
-	l.startClaimerCall(a, "", func(ctx context.Context, _ *leaderState) func() {
-		ctx, cancel := context.WithTimeout(ctx, cloudReadTimeout)
+
+	verifier := l.lead.verifier
+	mayMove := !addr.isConfirmed() || addr.mustVerify
+	call := l.beginCall(addr, "")
+	l.wg.Go(func() {
+		ctx, cancel := context.WithTimeout(call.ctx, cloudReadTimeout)
 		defer cancel()
 		if mayMove {
 			ctx = assigner.WithUrgency(ctx)
 		}
-		h, err := l.readHolder(ctx, p.IP, verifier)
-		return func() {
+		holding, err := l.readHolder(ctx, place.IP, verifier)
+		l.endCall(call, func() {
 			switch {
-			case a.target != p.Member: // the target has changed during the request, so reconcile verifies again
+			case addr.target != place.Member:
+				return // The target has changed during the request, so a later step asks again.
 			case err != nil:
-				l.noteFailure(a, o, assigner.Outcome{}, err)
+				l.noteFailure(addr, order, assigner.Outcome{}, err)
 			default:
-				l.handleVerification(a, o, open, h, last)
+				l.handleVerification(addr, order, unanswered, holding, lastMove)
 			}
-		}
+		})
 	})
 }
 

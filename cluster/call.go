@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/buoy-lb/buoy/internal/reclaim"
+)
+
+// claimerCall is one call of the Claimer for an address: a claim, or a verification. It runs in a goroutine of its own,
+// because the loop never waits.
+type claimerCall struct {
+	addr *address
+	to   string       // ID of the member that is to get the address; "" if the call only verifies
+	lead *leaderState // of the term in which the call began
+
+	ctx    context.Context // ends with that term at the latest
+	cancel context.CancelFunc
+
+	beganAfterLostProbes bool // addr.mustVerify was set when the call began
+	sent                 bool // the request for the move may have left this machine; only the loop uses this field
+}
+
+// beginCall returns a new call for addr, and records that it is under way. to is "" if the call only verifies. The
+// caller starts the goroutine, which must end with endCall.
+func (l *loop) beginCall(addr *address, to string) *claimerCall {
+	ctx, cancel := context.WithCancel(l.lead.ctx)
+	// A provider may ask for a new claim long after the call has ended. After this term, no step looks at addr.
+	ctx = reclaim.WithListener(ctx, func(cause reclaim.Cause) {
+		l.postToLoop(func(*loop) { addr.noteReclaimCause(cause, time.Now()) })
+	})
+	addr.call = &claimerCall{
+		addr: addr, to: to, lead: l.lead, ctx: ctx, cancel: cancel, beganAfterLostProbes: addr.mustVerify,
+	}
+	return addr.call
+}
+
+// endCall tells the loop that call has ended. The loop then runs handleResult, unless the call's term has ended too.
+func (n *Node) endCall(call *claimerCall, handleResult func()) {
+	wasCancelled := call.ctx.Err() != nil
+	call.cancel()
+	n.postToLoop(func(l *loop) {
+		call.addr.call = nil
+		call.addr.pollsFail = false
+		if l.lead != call.lead {
+			l.keepOrRelease(call.lead.term) // The call may have claimed an address after endTerm.
+			return
+		}
+		if call.beganAfterLostProbes && !wasCancelled {
+			call.addr.mustVerify = false // Even a call that has failed counts, or the failover would wait for the cloud.
+		}
+		handleResult()
+	})
+}

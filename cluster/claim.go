@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/reclaim"
+)
+
+// claimAddress makes sure that the address is at place.Member, and moves it there if it is not. The Claimer does that
+// in the background, and asks the fence before it writes.
+func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time.Time) {
+	addr := l.lead.addresses[place.IP]
+	order := l.addEarlierAttempts(l.orderFor(place, state, now))
+	memory := l.loadMemory(place.IP, state)
+	facts := claimFacts{
+		now: now, order: order, state: state, addr: *addr, memory: memory,
+		self: l.cfg.Member, bootedAt: now.Add(-l.cfg.Boottime()),
+		term: l.lead.term, readyAt: l.lead.readyAt, wroteLast: l.lead.wroteLast,
+	}
+	request := buildRequest(facts)
+
+	addr.drift.rescheduleIfDue(now)
+	if facts.isKnownElsewhere() {
+		l.lead.orderedAt = now // A ticket follows at once, so updateLog holds other entries back.
+	} else if !facts.isHeldByKeepalived() {
+		// The Claimer may find nothing to write, and then no ticket shows that this leader still has a majority.
+		l.startBarrierIfStale()
+	}
+
+	// If this machine has kept the address from a former term (keep.go), the claim is no move. It then belongs neither
+	// in the history nor in a mail.
+	isOwnRecord := effectiveClaim(state, place.IP).Holder == place.Member
+	isStillHere := l.isKept(place.IP) && isOwnRecord && state.Orders[place.IP].To == ""
+	logsOrder := !isStillHere && !hasPostponedTransfer(state, place.IP)
+
+	fence := &claimFence{node: l.Node, lead: l.lead, order: order, logsOrder: logsOrder}
+	request.Fence = fence.takeTicket
+	request.OnFailedPolls = func() { l.postToLoop(func(*loop) { addr.pollsFail = true }) }
+	call := l.beginCall(addr, place.Member)
+	l.wg.Go(func() {
+		outcome, err := l.cfg.Claimer.Ensure(call.ctx, request)
+		completedOrder := fence.finish()
+		l.endCall(call, func() { l.handleClaimResult(addr, completedOrder, outcome, isStillHere, err) })
+	})
+}
+
+// handleClaimResult acts on what the Claimer has returned for order. isStillHere says that this machine had kept the
+// address when the claim began.
+func (l *loop) handleClaimResult(addr *address, order fsm.Order, outcome assigner.Outcome, isStillHere bool, err error) {
+	addr.memory = &outcome.After
+	if err != nil {
+		l.noteFailure(addr, order, outcome, err)
+		return
+	}
+	addr.reclaimCause = ""
+	addr.wasVacant = false
+	if isStillHere && outcome.From == "" { // The Claimer has found the address on no other machine either.
+		outcome.Moved = false
+	}
+	l.noteConfirmed(addr, order, outcome)
+}
+
+// hasPostponedTransfer reports whether an operator's transfer of ip waits for the end of a pause. If the holder claims
+// a vacant address meanwhile, it logs neither its order nor its claim, because each would replace the transfer.
+func hasPostponedTransfer(state fsm.State, ip netip.Addr) bool {
+	order := state.Orders[ip]
+	isPendingTransfer := order.Code == fsm.ReasonRequested && order.Accepted.IsZero()
+	return state.Paused != nil && isPendingTransfer && order.To != state.Claims[ip].Holder
+}
+
+// claimFacts is what a leader knows when it begins a claim.
+type claimFacts struct {
+	now    time.Time
+	order  fsm.Order // names the address and its target
+	state  fsm.State
+	addr   address
+	memory assigner.Memory
+
+	self     fsm.Member
+	bootedAt time.Time // when this machine was started
+
+	// These fields are copies from the leaderState.
+	term      uint64
+	readyAt   time.Time
+	wroteLast bool
+}
+
+// buildRequest returns the Claimer's request for facts.order, without its two callbacks. It reads no clock, and changes
+// nothing. An ordinary failover needs only IP, Instance, Epoch, Before and RecordedHolder.
+func buildRequest(facts claimFacts) assigner.Request {
+	order, addr := facts.order, facts.addr
+	request := assigner.Request{
+		IP:       order.IP,
+		Instance: facts.targetInstance(),
+		Epoch:    facts.term,
+		Before:   facts.memory,
+		Recorded: order.To == facts.self.ID && facts.isRecordedHere(),
+		// The hints or the provider doubt that the address is where the leader has last seen it.
+		Suspect: addr.drift.isDue(facts.now) || addr.reclaimCause != "",
+		// This is the first attempt to replace a holder that does not answer.
+		AfterLoss: order.Silent && addr.failures == 0 && !addr.isConfirmed(),
+	}
+
+	// With a RecordedHolder, the Claimer writes without verifying first.
+	switch {
+	case facts.isKnownElsewhere():
+		request.RecordedHolder = effectiveClaim(facts.state, order.IP).Instance // That saves a failover one round trip.
+	case facts.isHeldByKeepalived():
+		request.RecordedHolder = keepalivedName // keepalived is about to stop, so there is no time to verify.
+	}
+
+	// A former leader may have sent the same order, at the latest when this leader became ready.
+	logged := facts.state.Orders[order.IP]
+	isFromFormerLeader := logged.To == order.To && logged.Term < facts.term
+	if isFromFormerLeader && logged.Accepted.IsZero() && logged.MayBeUnanswered() {
+		request.Unanswered = facts.readyAt
+	}
+	return request
+}
+
+// targetInstance returns the provider's name for the target's machine. For this node it is the configured name, because
+// the log may not have that yet.
+func (f claimFacts) targetInstance() string {
+	if f.order.To == f.self.ID {
+		return f.self.Instance
+	}
+	return f.state.Members[f.order.To].Instance
+}
+
+// isKnownElsewhere reports whether the log says that the target does not have the address, and nothing casts doubt on
+// that. After a failed call, the address may have moved without an answer.
+func (f claimFacts) isKnownElsewhere() bool {
+	wasSeenAtTarget := f.addr.known && f.addr.instance == f.targetInstance()
+	return effectiveClaim(f.state, f.order.IP).Holder != f.order.To && f.addr.failures == 0 && !wasSeenAtTarget
+}
+
+// isHeldByKeepalived reports whether this machine has the address only because its keepalived still keeps it there.
+func (f claimFacts) isHeldByKeepalived() bool {
+	return f.addr.reclaimCause == reclaim.Keepalived && !f.addr.wasVacant
+}
+
+// isRecordedHere reports whether the log alone proves that this node has the address. That requires that no other node
+// can have claimed it since, and that the machine has not been rebooted, which would take it off the interface.
+func (f claimFacts) isRecordedHere() bool {
+	logged, isLogged := f.state.Orders[f.order.IP]
+	isOrderOpen := isLogged && logged.Accepted.IsZero()
+	record := effectiveClaim(f.state, f.order.IP)
+	namesSelf := record.Holder == f.self.ID && record.Instance == f.self.Instance
+	return namesSelf && f.wroteLast && !isOrderOpen && record.Since.After(f.bootedAt)
+}

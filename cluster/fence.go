@@ -1,0 +1,138 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/cluster/ticket"
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// targetTimeout is how long the target of an order has to answer while the ticket is being committed.
+const targetTimeout = ticket.Lifetime / 2
+
+// claimFence decides whether one claim may write to the cloud. It belongs to the goroutine of that claim, so it has its
+// own copy of the order, and reaches the loop's state only through callOnLoop.
+type claimFence struct {
+	node      *Node
+	lead      *leaderState // of the claim's term
+	order     fsm.Order
+	logsOrder bool           // the ticket brings the order into the log
+	releases  sync.WaitGroup // waits for the release of the ticket
+}
+
+// takeTicket is the assigner.Fence of the claim: the Claimer calls it just before it writes, and not at all if there is
+// nothing to write. fromInstance has the address, if the provider names an instance.
+//
+// takeTicket polls the target while it commits a ticket, and then lets the loop decide whether the address still
+// belongs there. It returns the ticket's check, which the provider calls inside the write, and done, which releases the
+// ticket with the cloud's answer.
+func (f *claimFence) takeTicket(
+	ctx context.Context, fromInstance string,
+) (check func() error, done func(answer error), err error) {
+	node := f.node
+	if f.order.Code == fsm.MoveDrift && node.replica.State().FormerMemberWith(fromInstance).ID != "" {
+		// A former member has the address, perhaps because it has recovered the cluster without this node. The leader
+		// does not poll former members, so it must ask now. revalidateOrder acts on the result.
+		node.searchForRecovery(ctx)
+	}
+
+	targetID := f.order.To
+	answers := make(chan targetAnswer, 1)
+	go func() { answers <- node.probeTarget(ctx, targetID) }() // It ends after targetTimeout at the latest.
+
+	node.explainOrigin(&f.order, fromInstance, f.lead.term) // It may change the order's From, Code and Reason.
+	f.order.Requests++
+	order := f.order // The ticket and the loop get a copy, because they run in other goroutines.
+	var toLog *fsm.Order
+	if f.logsOrder {
+		toLog = &order
+	}
+	check, done, err = node.tickets.Take(ctx, f.lead.term, toLog, &f.releases) //lab:ticket
+	if err != nil {
+		return nil, nil, err
+	}
+
+	target := <-answers
+	err = node.callOnLoop(ctx, func(l *loop) error { return l.revalidateOrder(f.lead, order, fromInstance, target) })
+	if err != nil {
+		done(assigner.Errorf(assigner.Own, "not sent: %w", err)) // With the class Own, the release deletes the order.
+		return nil, nil, err
+	}
+	return check, done, nil
+}
+
+// finish waits until the ticket is released, and returns the order with what takeTicket has added to it. It must be
+// called after the Claimer has returned.
+func (f *claimFence) finish() fsm.Order {
+	f.releases.Wait()
+	return f.order
+}
+
+// targetAnswer is what the target of an order has answered to a poll. It is zero if the target is this node.
+type targetAnswer struct {
+	id      string
+	contact fsm.Contact
+	err     error
+}
+
+// probeTarget polls the member id, so that no address moves to a member that has failed since its last report.
+func (n *Node) probeTarget(ctx context.Context, id string) targetAnswer {
+	if id == n.cfg.Member.ID {
+		return targetAnswer{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, targetTimeout)
+	defer cancel()
+	contact, err := n.cfg.Peers.Probe(ctx, id, n.replica.AddressOf(id))
+	return targetAnswer{id, contact, err}
+}
+
+// revalidateOrder records the target's answer to the poll, and returns an error if order must no longer be sent.
+// fromInstance has the address, if the provider names an instance.
+func (l *loop) revalidateOrder(lead *leaderState, order fsm.Order, fromInstance string, target targetAnswer) error {
+	if l.lead != lead {
+		return fmt.Errorf("%w: leadership of term %d is lost", ticket.ErrNone, lead.term)
+	}
+	now := time.Now()
+	if target.id != "" { //lab:target-probed
+		l.handleProbeResult(lead, target.id, target.contact, target.err)
+		if target.err != nil {
+			// Forget the target's earlier answers, so that the next Decision finds it unreachable and chooses another
+			// member. A holder keeps them, because one lost poll must not cause a failover.
+			isHolder := l.replica.State().Claims[order.IP].Holder == order.To
+			if peer := lead.peers[order.To]; peer != nil && !isHolder {
+				peer.answeredAt = time.Time{}
+			}
+			return fmt.Errorf("%s does not answer: %w", l.replica.NameOf(order.To), target.err)
+		}
+	}
+	if l.isSuperseded() {
+		return errors.New("the cluster was recovered without this node")
+	}
+	addr := lead.addresses[order.IP]
+	if fromInstance != "" {
+		addr.wasVacant = false // If the address was vacant at the last verification, a machine has added it since.
+	}
+	if order.Code == fsm.MoveDrift { // A claim for the holder writes only if it has found the address elsewhere.
+		l.noteFoundElsewhere(addr, order.IP, cmp.Or(fromInstance, addr.instance), now)
+		if addr.external.leaveUntil.After(now) {
+			return errors.New("something else keeps moving the address away: it is left there for a while")
+		}
+	}
+
+	// The commit of the ticket took time, and the target's answer may have news, so decide again.
+	for _, place := range l.decide(l.readRaft()).Placements {
+		if place.IP == order.IP && place.Member == order.To && !place.Leave {
+			if addr.call != nil {
+				addr.call.sent = true // The request leaves next, so chooseAction may let this call finish.
+			}
+			return nil
+		}
+	}
+	return errors.New("the address belongs elsewhere by now")
+}
