@@ -10,7 +10,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// address is what a leader knows about one floating IP.
+// address is what a leader knows about one floating IP. holder.go says how that relates to what the log knows.
 type address struct {
 	target string // ID of the member at which the address belongs
 	observedLocation
@@ -41,14 +41,6 @@ type address struct {
 	lastCause    view.ErrorCause
 	missing      bool // the cloud does not know the address
 	pollsFail    bool // the cloud has accepted the move of the current call, and has failed to answer questions about it
-}
-
-// observedLocation is what the cloud last said about an address. Its member is reset when the address gets a new target.
-type observedLocation struct {
-	instance   string    // where the address is
-	member     string    // ID of the target that the address has reached; "" if it was found elsewhere
-	verifiedAt time.Time // when the cloud said so; zero if the provider cannot tell the holder
-	known      bool      // the cloud has answered in this term
 }
 
 // isConfirmed reports whether the address is where it belongs.

@@ -1,0 +1,88 @@
+package cluster
+
+import (
+	"cmp"
+	"net/netip"
+	"time"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// Five things say who has an address. At rest they agree. They differ while the address moves, and after something else
+// has moved it. None of them says where it belongs: that is address.target.
+//
+// Three come from the log. So every member has them, and they outlast the leader, but they know nothing of a drift.
+// They differ in how early they name the target of a move:
+//
+//   - fsm.State.HolderOf names it first: when an operator has requested the move and there is no pause, or else when
+//     the cloud has accepted the order. Ask it whom to treat as the holder when deciding, so that no decision undoes
+//     such a move.
+//   - effectiveClaim names it when the cloud has accepted the order, even if an operator has requested the move. Ask it
+//     which instance has the address as far as the log knows, for example to take the address from there.
+//   - fsm.State.Claims names it last: when the cloud has confirmed the move. Ask it who is MASTER, and where the
+//     address stays if an order comes to nothing.
+//
+// Two come from the cloud. Only the leader has them, and each term begins them again:
+//
+//   - observedLocation is the cloud's last answer, which may name a machine that is not a member. Ask it where the
+//     address really is, and whether it has reached its target. Until the cloud has answered, it knows nothing.
+//   - assigner.Memory has the last move that the cloud has accepted, with the former holders. The cloud may keep naming
+//     those for a while. Ask it only whether an answer is outdated in that way. The rest of it is for the Claimer.
+
+// effectiveClaim returns the record of ip's holder. Once the cloud has accepted an order, the holder is the order's
+// target, even before the move is confirmed.
+func effectiveClaim(state fsm.State, ip netip.Addr) fsm.Holding {
+	record := state.Claims[ip]
+	if order := state.Orders[ip]; !order.Accepted.IsZero() {
+		record.Holder, record.Instance = order.To, state.Members[order.To].Instance
+		record.Since = order.Accepted
+	}
+	return record
+}
+
+// observedLocation is what the cloud last said about an address. Its member is reset when the address gets a new
+// target.
+type observedLocation struct {
+	instance   string    // where the address is
+	member     string    // ID of the target that the address has reached; "" if it was found elsewhere
+	verifiedAt time.Time // when the cloud said so; zero if the provider cannot tell the holder
+	known      bool      // the cloud has answered in this term
+}
+
+// loadMemory returns what the next claim of ip must know about earlier claims. The first call in a term builds that
+// from the moves in the log.
+func (l *loop) loadMemory(ip netip.Addr, state fsm.State) assigner.Memory {
+	addr := l.lead.addresses[ip]
+	if addr.memory != nil {
+		if addr.hintsAgreed && !addr.drift.since.IsZero() {
+			// The hints have shown that the last move has arrived, and now show the address elsewhere. If the cloud
+			// names a former holder, that answer is therefore not outdated: that machine has the address again.
+			addr.memory.Move = assigner.Move{}
+		}
+		return *addr.memory
+	}
+	addr.memory = &assigner.Memory{}
+	moves := state.Transitions
+	if order := state.Orders[ip]; !order.Accepted.IsZero() { // This move is not in the history yet.
+		moves = append(moves, order.ToTransition(l.replica.NameOf(order.To), time.Time{}))
+	}
+	for _, move := range moves {
+		if move.IP == ip && !l.cfg.Local { // With Config.Local, no order of another leader was for this node.
+			acceptedAt := l.lead.readyAt.Add(-max(0, move.Age(l.lead.readyAt))) // by this node's clock
+			addr.memory.Move = addr.memory.Next(instanceOf(state, move.From), instanceOf(state, move.To), acceptedAt)
+		}
+	}
+	return *addr.memory
+}
+
+// instanceOf returns the instance of the member called name. If there is no such member it returns name, which may be
+// an instance already.
+func instanceOf(state fsm.State, name string) string {
+	for id, member := range state.Members {
+		if name == cmp.Or(member.Name, id) {
+			return member.Instance
+		}
+	}
+	return name
+}
