@@ -65,7 +65,7 @@ func (l *loop) explainMove(order *fsm.Order, place placement.Placement, state fs
 		order.Detect = max(now.Sub(l.findLastContact(holder))-order.Bridge, 0)
 	case order.Code == fsm.MoveFirst:
 		order.Elect = l.measureLeaderlessOutage(order.From, now)
-	case fsm.Moves[order.Code]: // any other failover
+	case isFailover(order.Code): // any other failover
 		order.Detect = max(l.measureDetection(holder, report, place.Reason, now)-order.Bridge, report.Detect)
 	}
 }

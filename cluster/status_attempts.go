@@ -43,7 +43,7 @@ func (l *loop) trackUnfinishedMoves(d placement.Decision, r reading) {
 // addEarlierAttempts returns o with the durations of the move that it continues. A failover does not continue a planned move.
 func (l *loop) addEarlierAttempts(o fsm.Order) fsm.Order {
 	first := l.unfinished[o.IP].first
-	if first.At.IsZero() || fsm.Moves[first.Code] != fsm.Moves[o.Code] {
+	if first.At.IsZero() || isFailover(first.Code) != isFailover(o.Code) {
 		return o
 	}
 	elect := first.Elect
