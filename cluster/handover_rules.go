@@ -143,7 +143,7 @@ func (h *handoverRules) findBetterInformed(facts leaderFacts) (informed *placeme
 		h.search.found = ""
 		return nil, nil
 	}
-	isFound := func(c placement.Candidate) bool { return c.Member.ID == h.search.found }
+	isFound := func(member placement.Candidate) bool { return member.Member.ID == h.search.found }
 	if index := slices.IndexFunc(facts.leaders, isFound); index >= 0 {
 		h.stranded = backoff{h.stranded.failures + 1, facts.now.Add(clock.Backoff(strandedDelay, maxStrandedDelay, h.stranded.failures))}
 		h.search.found = ""
@@ -152,8 +152,8 @@ func (h *handoverRules) findBetterInformed(facts leaderFacts) (informed *placeme
 	if h.search.running || h.search.due.After(facts.now) || h.stranded.until.After(facts.now) {
 		return nil, nil
 	}
-	unheard = slices.DeleteFunc(slices.Clone(facts.Members), func(c placement.Candidate) bool {
-		return c.Reachable || c.Drained || c.Member.Role != fsm.RoleBalancer
+	unheard = slices.DeleteFunc(slices.Clone(facts.Members), func(member placement.Candidate) bool {
+		return member.Reachable || member.Drained || member.Member.Role != fsm.RoleBalancer
 	})
 	h.search.running = len(unheard) > 0
 	return nil, unheard
@@ -202,7 +202,7 @@ func (f leaderFacts) isGoodStandby(member placement.Candidate) bool {
 }
 
 func (f leaderFacts) hasStrandedAddress() bool {
-	return slices.ContainsFunc(f.Placements, func(p placement.Placement) bool { return p.Stranded })
+	return slices.ContainsFunc(f.Placements, func(place placement.Placement) bool { return place.Stranded })
 }
 
 // mayHandOverByRank reports whether a better leader may take over although nothing is due.
@@ -210,7 +210,7 @@ func (f leaderFacts) mayHandOverByRank() bool {
 	switch {
 	case !f.isAtRest:
 		return false // An election would delay the work that is under way.
-	case f.Local && slices.ContainsFunc(f.Placements, func(p placement.Placement) bool { return p.Leave && !p.Next.IsZero() }):
+	case f.Local && slices.ContainsFunc(f.Placements, func(place placement.Placement) bool { return place.Leave && !place.Next.IsZero() }):
 		return false // A failover is about to begin, and this node may have been handed the leadership as its target.
 	case !f.hasStrandedAddress():
 		return true
@@ -219,7 +219,7 @@ func (f leaderFacts) mayHandOverByRank() bool {
 	}
 	// While an address is stranded, this node may lead just because it hears more balancers than the best leader. So it keeps
 	// leading for as long as it can.
-	return !slices.ContainsFunc(f.leaders, func(c placement.Candidate) bool { return c.Member.ID == f.Self })
+	return !slices.ContainsFunc(f.leaders, func(leader placement.Candidate) bool { return leader.Member.ID == f.Self })
 }
 
 // isDisputed reports whether a handover to the member id suggests that the members disagree about who should lead.

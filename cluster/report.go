@@ -20,12 +20,12 @@ import (
 // how long it took to notice the change, for the record of a move that follows.
 func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duration) {
 	_, was := n.self.get()
-	r, changed := n.self.setChecks(checks, returning, detect)
+	report, changed := n.self.setChecks(checks, returning, detect)
 	if !changed {
 		return
 	}
-	if starting := was.Health == fsm.HealthUnknown && r.Health == fsm.HealthUnknown; !starting {
-		n.logHealth(r, detect)
+	if starting := was.Health == fsm.HealthUnknown && report.Health == fsm.HealthUnknown; !starting {
+		n.logHealth(report, detect)
 	}
 	n.wakeUp()
 }
@@ -33,7 +33,7 @@ func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duratio
 // SetClientPorts sets the ports at which the balancer on this machine serves clients, or nil if they are not known. A standby that
 // lacks a port ranks behind the others, and the status warns. The caller must not change ports afterwards.
 func (n *Node) SetClientPorts(ports *fsm.ClientPorts) {
-	if _, changed := n.self.update(func(r *fsm.Report) { r.ClientPorts = ports }); changed {
+	if _, changed := n.self.update(func(report *fsm.Report) { report.ClientPorts = ports }); changed {
 		n.wakeUp()
 	}
 }
@@ -44,9 +44,9 @@ func (n *Node) Demand() fsm.Demand { return n.replica.FSM.Demand() }
 // IsStandby reports whether other members have all addresses, as far as this node's log says.
 func (n *Node) IsStandby() bool { return n.replica.FSM.IsStandby(n.cfg.Member.ID) }
 
-func (n *Node) logHealth(r fsm.Report, detect time.Duration) {
-	m, _ := n.self.get()
-	n.logEvent("verdict", "health", r.Health, "priority", r.Priority, "base", m.Priority, "detect", detect)
+func (n *Node) logHealth(report fsm.Report, detect time.Duration) {
+	member, _ := n.self.get()
+	n.logEvent("verdict", "health", report.Health, "priority", report.Priority, "base", member.Priority, "detect", detect)
 }
 
 // forwardTimeout bounds the delivery of a report. If a report is lost, the leader gets it with its next probe.
@@ -54,20 +54,20 @@ const forwardTimeout = time.Second
 
 // forwardReport sends this node's report to the leader, unless that report was sent already.
 func (l *loop) forwardReport() {
-	_, r := l.self.get()
-	if l.lead != nil || l.forwardedSeq == r.Seq {
+	_, report := l.self.get()
+	if l.lead != nil || l.forwardedSeq == report.Seq {
 		return
 	}
 	id, address := l.replica.Leader()
 	if id == "" || id == l.cfg.Member.ID || address == "" {
 		return
 	}
-	l.forwardedSeq = r.Seq
+	l.forwardedSeq = report.Seq
 	l.reportsInFlight++
 	l.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(l.ctx, forwardTimeout)
 		defer cancel()
-		if err := l.cfg.Peers.Forward(ctx, id, address, r); err != nil {
+		if err := l.cfg.Peers.Forward(ctx, id, address, report); err != nil {
 			l.log.Debug("report not delivered", "leader", l.replica.NameOf(id), "error", err)
 		}
 		l.postToLoop(func(l *loop) { l.reportsInFlight-- })
@@ -75,16 +75,16 @@ func (l *loop) forwardReport() {
 }
 
 // Receive takes the report of another member, at the leader. It does not wait until the report is committed.
-func (n *Node) Receive(ctx context.Context, r fsm.Report) error {
-	return n.callOnLoop(ctx, func(l *loop) error { return l.storeReport(r) })
+func (n *Node) Receive(ctx context.Context, report fsm.Report) error {
+	return n.callOnLoop(ctx, func(l *loop) error { return l.storeReport(report) })
 }
 
-func (l *loop) storeReport(r fsm.Report) error {
+func (l *loop) storeReport(report fsm.Report) error {
 	if l.lead == nil {
 		return l.replica.NotLeaderError()
 	}
-	if p := l.lead.peers[r.Member]; p != nil { // otherwise the first probe brings it
-		p.contact.Report = newerReport(p.contact.Report, r)
+	if peer := l.lead.peers[report.Member]; peer != nil { // otherwise the first probe brings it
+		peer.contact.Report = newerReport(peer.contact.Report, report)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func newerReport(have, got fsm.Report) fsm.Report {
 // Contact returns this node's answer to a probe.
 func (n *Node) Contact() fsm.Contact {
 	member, report := n.self.get()
-	c := fsm.Contact{
+	contact := fsm.Contact{
 		ID: n.cfg.Member.ID, Name: n.cfg.Member.Name,
 		Cluster: n.cfg.Cluster, ClusterID: n.replica.ClusterID(), Recovery: n.replica.FSM.Recovery(),
 		Version: n.cfg.Member.Version, Boot: n.boot,
@@ -110,9 +110,9 @@ func (n *Node) Contact() fsm.Contact {
 		Member: member, Report: report, Hint: n.hint.Load(), Bridge: n.bridge.Load(), Founders: n.Members.Founders(),
 		DiskStalled: n.isDiskStalled(), ClientPorts: report.ClientPorts,
 	}
-	view.AddFindings(&c, n.ownWarnings())
-	c.LeaderID, c.LeaderAddress = n.replica.Leader()
-	return c
+	view.AddFindings(&contact, n.ownWarnings())
+	contact.LeaderID, contact.LeaderAddress = n.replica.Leader()
+	return contact
 }
 
 // selfReport is what this node reports about itself. It is safe for concurrent use.
@@ -125,10 +125,10 @@ type selfReport struct {
 }
 
 // init sets the first report of this process.
-func (s *selfReport) init(m fsm.Member, boot string, local bool) {
-	s.member, s.local = m, local
-	s.report = fsm.Report{Member: m.ID, Boot: boot, Seq: 1, Health: fsm.HealthUnknown, Priority: m.Priority, CanHold: !local}
-	if m.Role == fsm.RoleWitness {
+func (s *selfReport) init(member fsm.Member, boot string, local bool) {
+	s.member, s.local = member, local
+	s.report = fsm.Report{Member: member.ID, Boot: boot, Seq: 1, Health: fsm.HealthUnknown, Priority: member.Priority, CanHold: !local}
+	if member.Role == fsm.RoleWitness {
 		s.report.Health = fsm.HealthOK
 	}
 }
@@ -142,14 +142,14 @@ func (s *selfReport) get() (fsm.Member, fsm.Report) {
 
 // update lets do modify the report. It returns the report, and whether it says anything new. A change in the outputs of the
 // checks alone does not count as new.
-func (s *selfReport) update(do func(r *fsm.Report)) (r fsm.Report, changed bool) {
+func (s *selfReport) update(do func(report *fsm.Report)) (report fsm.Report, changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.report
 	do(&s.report)
 	// A new check has nothing to say yet.
-	sameChecks := len(old.Checks) != len(s.report.Checks) || slices.EqualFunc(old.Checks, s.report.Checks, func(a, b fsm.Check) bool {
-		return slices.Equal(a.Missing, b.Missing) && a.TimedOut == b.TimedOut
+	sameChecks := len(old.Checks) != len(s.report.Checks) || slices.EqualFunc(old.Checks, s.report.Checks, func(before, after fsm.Check) bool {
+		return slices.Equal(before.Missing, after.Missing) && before.TimedOut == after.TimedOut
 	})
 	sameService := old.Service.HasSameFaults(s.report.Service)
 	old.Checks, old.Service = s.report.Checks, s.report.Service
@@ -162,21 +162,21 @@ func (s *selfReport) update(do func(r *fsm.Report)) (r fsm.Report, changed bool)
 
 // setChecks replaces the checks and reports whether anything but their outputs changed.
 func (s *selfReport) setChecks(checks []fsm.Check, returning bool, detect time.Duration) (fsm.Report, bool) {
-	return s.update(func(r *fsm.Report) {
-		was := *r
-		r.Health, r.Priority = fsm.AssessHealth(s.member.Priority, checks)
-		r.Checks, r.Service, r.Returning = slices.Clone(checks), fsm.ServiceOf(checks), returning
-		if r.Health != was.Health || r.Priority != was.Priority || r.Returning != was.Returning {
-			r.Detect = detect
+	return s.update(func(report *fsm.Report) {
+		was := *report
+		report.Health, report.Priority = fsm.AssessHealth(s.member.Priority, checks)
+		report.Checks, report.Service, report.Returning = slices.Clone(checks), fsm.ServiceOf(checks), returning
+		if report.Health != was.Health || report.Priority != was.Priority || report.Returning != was.Returning {
+			report.Detect = detect
 		}
 	})
 }
 
 // setState sets what this daemon is doing. The states Stopping and Restarting are final.
-func (s *selfReport) setState(a fsm.Activity) {
-	s.update(func(r *fsm.Report) {
-		if r.State != fsm.Stopping && r.State != fsm.Restarting {
-			r.State = a
+func (s *selfReport) setState(activity fsm.Activity) {
+	s.update(func(report *fsm.Report) {
+		if report.State != fsm.Stopping && report.State != fsm.Restarting {
+			report.State = activity
 		}
 	})
 }
@@ -192,7 +192,7 @@ const (
 )
 
 // clearFault ends the fault of one cause. Like the methods that set a fault, it reports whether the node's report has changed.
-func (s *selfReport) clearFault(c faultCause) bool { return s.storeFault(c, writeFault{}) }
+func (s *selfReport) clearFault(cause faultCause) bool { return s.storeFault(cause, writeFault{}) }
 
 // setDiskFault says that writes to the data directory fail with err.
 func (s *selfReport) setDiskFault(err error) bool {
@@ -200,9 +200,9 @@ func (s *selfReport) setDiskFault(err error) bool {
 	return s.storeFault(causeDisk, writeFault{text: "it cannot write to its data directory: " + cause.Text, cause: cause})
 }
 
-// hasDiskFault reports whether r has a fault from setDiskFault.
-func hasDiskFault(r *fsm.Report) bool {
-	return r != nil && r.ClaimCauseKey == string(view.CauseDataDirectory)
+// hasDiskFault reports whether report has a fault from setDiskFault.
+func hasDiskFault(report *fsm.Report) bool {
+	return report != nil && report.ClaimCauseKey == string(view.CauseDataDirectory)
 }
 
 // setClaimFault says that the Claimer fails for ip with err, which may have a remedy.
@@ -228,23 +228,23 @@ type writeFault struct {
 	awaitsAddress         bool
 }
 
-func (s *selfReport) storeFault(c faultCause, fault writeFault) bool {
-	_, changed := s.update(func(r *fsm.Report) {
-		s.faults[c] = fault
+func (s *selfReport) storeFault(cause faultCause, fault writeFault) bool {
+	_, changed := s.update(func(report *fsm.Report) {
+		s.faults[cause] = fault
 		first := cmp.Or(s.faults[:]...)
-		r.ClaimFault, r.ClaimRemedy, r.ClaimCommand = first.text, first.remedy, first.command
-		r.ClaimCause, r.ClaimCauseKey, r.AwaitsAddress = first.cause.Text, string(first.cause.Key), first.awaitsAddress
+		report.ClaimFault, report.ClaimRemedy, report.ClaimCommand = first.text, first.remedy, first.command
+		report.ClaimCause, report.ClaimCauseKey, report.AwaitsAddress = first.cause.Text, string(first.cause.Key), first.awaitsAddress
 		// A node that only cannot write may have an address if others can write for it.
-		r.CanHold = !s.local && s.faults[causeDisk].text == ""
+		report.CanHold = !s.local && s.faults[causeDisk].text == ""
 	})
 	return changed
 }
 
 // faultOf returns the fault of one cause, "" for none.
-func (s *selfReport) faultOf(c faultCause) string {
+func (s *selfReport) faultOf(cause faultCause) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.faults[c].text
+	return s.faults[cause].text
 }
 
 // canWrite reports whether this node can write to the cloud, as far as it knows.
@@ -266,31 +266,31 @@ type Policy struct {
 }
 
 // SetPolicy changes this node's policy. It returns at once; the loop makes the change between two steps.
-func (n *Node) SetPolicy(p Policy) {
+func (n *Node) SetPolicy(policy Policy) {
 	n.postToLoop(func(l *loop) {
-		l.ports.Store(&p.Ports)
+		l.ports.Store(&policy.Ports)
 		if l.watcher != nil {
-			l.watcher.SetSettings(p.Outside)
+			l.watcher.SetSettings(policy.Outside)
 		}
-		r, changed := l.self.setPolicy(p)
+		report, changed := l.self.setPolicy(policy)
 		if !changed {
 			return
 		}
 		// Do not forward this report: the leader would see the new priority with the old preempt settings. The leader's next
 		// probe brings both.
-		if l.forwardedSeq == r.Seq-1 {
-			l.forwardedSeq = r.Seq
+		if l.forwardedSeq == report.Seq-1 {
+			l.forwardedSeq = report.Seq
 		}
-		l.logHealth(r, 0)
+		l.logHealth(report, 0)
 	})
 }
 
 // setPolicy changes the policy. It returns the report, and whether the effective priority has changed.
-func (s *selfReport) setPolicy(p Policy) (fsm.Report, bool) {
-	return s.update(func(r *fsm.Report) {
-		s.member.Priority, s.member.Preempt, s.member.PreemptDelay = p.Priority, p.Preempt, p.PreemptDelay
-		s.member.RestartGrace, s.member.MoveAfter, s.member.Pair = p.RestartGrace, p.MoveAfter, p.Pair
-		s.member.LacksAlerts = p.LacksAlerts
-		_, r.Priority = fsm.AssessHealth(p.Priority, r.Checks)
+func (s *selfReport) setPolicy(policy Policy) (fsm.Report, bool) {
+	return s.update(func(report *fsm.Report) {
+		s.member.Priority, s.member.Preempt, s.member.PreemptDelay = policy.Priority, policy.Preempt, policy.PreemptDelay
+		s.member.RestartGrace, s.member.MoveAfter, s.member.Pair = policy.RestartGrace, policy.MoveAfter, policy.Pair
+		s.member.LacksAlerts = policy.LacksAlerts
+		_, report.Priority = fsm.AssessHealth(policy.Priority, report.Checks)
 	})
 }

@@ -9,24 +9,24 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// memberState returns the state of the member c, such as MASTER or BACKUP, considering only the given addresses.
-func (b statusBuilder) memberState(c placement.Candidate, addresses []view.Address) view.MemberState {
-	id := c.Member.ID
-	r := c.Report
+// memberState returns the state of member, such as MASTER or BACKUP, considering only the given addresses.
+func (b statusBuilder) memberState(member placement.Candidate, addresses []view.Address) view.MemberState {
+	id := member.Member.ID
+	report := member.Report
 	switch {
-	case !c.Reachable && id != b.leaderID:
+	case !member.Reachable && id != b.leaderID:
 		return view.StateUnreachable
-	case c.Member.Role == fsm.RoleWitness:
+	case member.Member.Role == fsm.RoleWitness:
 		return view.StateWitness
-	case c.Drained:
+	case member.Drained:
 		return view.StateDrained // A drain hides a fault, because checks are expected to fail during maintenance.
-	case r == nil || r.Health == fsm.HealthUnknown:
+	case report == nil || report.Health == fsm.HealthUnknown:
 		return view.StateFault // No check has shown yet that the balancer works.
-	case r.Health == fsm.HealthFault:
+	case report.Health == fsm.HealthFault:
 		return view.StateFault
-	case r.ClaimFault != "" && !r.CanHold:
+	case report.ClaimFault != "" && !report.CanHold:
 		return view.StateFault // The member cannot claim an address, and no other member can do so on its behalf.
-	case r.Stops():
+	case report.Stops():
 		return view.StateFault // The member is about to give up its addresses.
 	}
 	if id == b.cfg.Member.ID && !b.hasRecentLeader() {
@@ -44,10 +44,10 @@ func (b statusBuilder) memberState(c placement.Candidate, addresses []view.Addre
 // stateByAddresses returns whether the working balancer id is MASTER, CLAIMING or BACKUP for the given addresses.
 func (b statusBuilder) stateByAddresses(id string, addresses []view.Address) view.MemberState {
 	var holds, awaits bool
-	for i, a := range addresses {
-		target, moving := b.targetOf(a.IP)
+	for i, addr := range addresses {
+		target, moving := b.targetOf(addr.IP)
 		switch {
-		case b.isConfirmedHolder(id, a):
+		case b.isConfirmedHolder(id, addr):
 			holds = true
 			if moving && target == id {
 				awaits = true // The holder is claiming its own address again.
@@ -72,9 +72,9 @@ func (b statusBuilder) stateByAddresses(id string, addresses []view.Address) vie
 // targetOf returns the ID of the member that has the address ip or is about to get it, and whether a move has been ordered.
 func (b statusBuilder) targetOf(ip netip.Addr) (id string, moving bool) {
 	id, moving = b.state.HolderOf(ip)
-	if o, open := b.state.OpenOrder(ip); open {
+	if order, open := b.state.OpenOrder(ip); open {
 		// The target is CLAIMING even before the cloud accepts the order.
-		id = o.To
+		id = order.To
 		moving = true
 	}
 	if id != "" {
@@ -86,13 +86,13 @@ func (b statusBuilder) targetOf(ip netip.Addr) (id string, moving bool) {
 	return id, moving
 }
 
-// isConfirmedHolder reports whether the member id has the address a, and the former holder has had time to leave MASTER.
-func (b statusBuilder) isConfirmedHolder(id string, a view.Address) bool {
-	record := b.state.Claims[a.IP]
+// isConfirmedHolder reports whether the member id has addr, and the former holder has had time to leave MASTER.
+func (b statusBuilder) isConfirmedHolder(id string, addr view.Address) bool {
+	record := b.state.Claims[addr.IP]
 	if record.Holder != id {
 		return false
 	}
-	if a.Holder != b.state.Members[id].Name {
+	if addr.Holder != b.state.Members[id].Name {
 		return false // The leader has found the address elsewhere, so the log is out of date.
 	}
 	if record.Silent {

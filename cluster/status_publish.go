@@ -19,20 +19,20 @@ type snapshot struct {
 }
 
 // publishStatus stores the status of this step, and reports what has changed to the log and to Config.Notify. lead is nil unless
-// d is the Decision of a leader.
-func (l *loop) publishStatus(r reading, d placement.Decision, lead *leaderState) {
-	maps.DeleteFunc(l.elections, func(_ uint64, at time.Time) bool { return r.now.Sub(at) > view.ElectionWindow })
-	l.lastLeader.update(r)
-	b := statusBuilder{Node: l.Node, reading: r, decision: d, lead: lead, formerAddresses: l.formerAddresses, elections: len(l.elections)}
-	b.lastLeaderContact = l.lastLeader.contactAt
-	l.portGaps, b.findings = trackPortGaps(l.portGaps, d, r.now)
-	b.findings = append(l.unfinishedElectionFindings(r.now), b.findings...)
-	s := b.build()
-	l.published.Store(&snapshot{status: s, decision: d})
-	if !r.replayed {
-		s.History = nil // These moves are no news.
+// decision is a leader's.
+func (l *loop) publishStatus(current reading, decision placement.Decision, lead *leaderState) {
+	maps.DeleteFunc(l.elections, func(_ uint64, at time.Time) bool { return current.now.Sub(at) > view.ElectionWindow })
+	l.lastLeader.update(current)
+	builder := statusBuilder{Node: l.Node, reading: current, decision: decision, lead: lead, formerAddresses: l.formerAddresses, elections: len(l.elections)}
+	builder.lastLeaderContact = l.lastLeader.contactAt
+	l.portGaps, builder.findings = trackPortGaps(l.portGaps, decision, current.now)
+	builder.findings = append(l.unfinishedElectionFindings(current.now), builder.findings...)
+	status := builder.build()
+	l.published.Store(&snapshot{status: status, decision: decision})
+	if !current.replayed {
+		status.History = nil // These moves are no news.
 	}
-	l.changes.Update(s, lead != nil, l.stopping) // a node that stops has nothing more to notify of
+	l.changes.Update(status, lead != nil, l.stopping) // a node that stops has nothing more to notify of
 }
 
 // Status returns the cluster as this node sees it. While the loop runs, the status comes from a step that began after the call,
@@ -48,11 +48,11 @@ func (n *Node) Status() view.Status {
 		}
 	}
 	snap := n.published.Load()
-	s := snap.status.Clone()
-	if s.LeaderID != "" { // Without a leader, the reports in the log are out of date.
-		s.Backends = view.NewBackendTable(snap.decision.ListBackendsInUse()) // The loop does not need the table.
+	status := snap.status.Clone()
+	if status.LeaderID != "" { // Without a leader, the reports in the log are out of date.
+		status.Backends = view.NewBackendTable(snap.decision.ListBackendsInUse()) // The loop does not need the table.
 	}
-	return s
+	return status
 }
 
 // statusRequests are the calls of Status that wait for the next step. One step answers them all.

@@ -64,43 +64,43 @@ func (n *Node) Holder(ctx context.Context, ip netip.Addr) (instance string, err 
 	if n.cfg.Claimer == nil || !slices.Contains(n.cfg.FloatingIPs, ip) {
 		return "", fsm.Refusef("%s does not manage %s", n.cfg.Member.Name, ip)
 	}
-	h, err := n.cfg.Claimer.Holder(ctx, ip)
-	return h.Instance, err
+	holding, err := n.cfg.Claimer.Holder(ctx, ip)
+	return holding.Instance, err
 }
 
-// handleVerification acts on the cloud's answer h. o is the order that would bring the address to where it belongs, open is
-// an earlier order that the cloud has not answered, and last is the last move that the cloud has accepted.
-func (l *loop) handleVerification(a *address, o, open fsm.Order, h assigner.Holding, last assigner.Move) {
-	now, outdated := time.Now(), !h.Unknown && last.Outdated(h.Instance)
+// handleVerification acts on holding, the cloud's answer. order would bring the address to where it belongs, unanswered is
+// an earlier order that the cloud has not answered, and lastMove is the last move that the cloud has accepted.
+func (l *loop) handleVerification(addr *address, order, unanswered fsm.Order, holding assigner.Holding, lastMove assigner.Move) {
+	now, outdated := time.Now(), !holding.Unknown && lastMove.Outdated(holding.Instance)
 	if outdated {
-		h.Instance = last.To
+		holding.Instance = lastMove.To
 	}
-	a.wasVacant = h.Vacant
-	at := l.replica.State().MemberWith(h.Instance).ID
-	step := placement.NextStep(o.To, open.To, true, at)
+	addr.wasVacant = holding.Vacant
+	foundAt := l.replica.State().MemberWith(holding.Instance).ID
+	step := placement.NextStep(order.To, unanswered.To, true, foundAt)
 	if step == placement.StepGiveUp {
-		step = placement.NextStep(o.To, "", true, at)
-		l.abandonOrder(a, open)
+		step = placement.NextStep(order.To, "", true, foundAt)
+		l.abandonOrder(addr, unanswered)
 	}
-	out := assigner.Outcome{Instance: h.Instance, Confirmed: now}
+	outcome := assigner.Outcome{Instance: holding.Instance, Confirmed: now}
 	switch {
 	case step == placement.StepAdopt:
-		a.abandonedUntil = time.Time{}
-		l.noteConfirmed(a, l.addEarlierAttempts(open.ByOurClock()), out)
-	case h.Unknown: // the provider cannot tell the holder, so the log counts
-		a.observedLocation = observedLocation{instance: l.replica.State().Claims[o.IP].Instance, known: true}
-		a.abandonedUntil = time.Time{}
-		a.due = a.planVerification(l.cfg.VerifyInterval)
+		addr.abandonedUntil = time.Time{}
+		l.noteConfirmed(addr, l.addEarlierAttempts(unanswered.ByOurClock()), outcome)
+	case holding.Unknown: // the provider cannot tell the holder, so the log counts
+		addr.observedLocation = observedLocation{instance: l.replica.State().Claims[order.IP].Instance, known: true}
+		addr.abandonedUntil = time.Time{}
+		addr.due = addr.planVerification(l.cfg.VerifyInterval)
 	case step == placement.StepRest && outdated:
-		a.due = now.Add(outdatedVerifyInterval)
-		a.clearFailures()
+		addr.due = now.Add(outdatedVerifyInterval)
+		addr.clearFailures()
 	case step == placement.StepRest:
-		l.noteConfirmed(a, o, out)
+		l.noteConfirmed(addr, order, outcome)
 	default:
-		l.noteFoundElsewhere(a, o.IP, h.Instance, now)
-		a.abandonedUntil = time.Time{}
-		a.due = a.planVerification(l.cfg.VerifyInterval)
-		a.clearFailures()
+		l.noteFoundElsewhere(addr, order.IP, holding.Instance, now)
+		addr.abandonedUntil = time.Time{}
+		addr.due = addr.planVerification(l.cfg.VerifyInterval)
+		addr.clearFailures()
 	}
 }
 

@@ -131,7 +131,7 @@ func (l *loop) decide(current reading) placement.Decision {
 		candidate := &clusterView.Members[i]
 		candidate.InFaultSince = l.signs[candidate.Member.ID].inFaultSince
 		if candidate.Member.ID != clusterView.Self {
-			holds := slices.ContainsFunc(clusterView.Addresses, func(a placement.Address) bool { return a.Holder == candidate.Member.ID })
+			holds := slices.ContainsFunc(clusterView.Addresses, func(addr placement.Address) bool { return addr.Holder == candidate.Member.ID })
 			l.addProbeAnswer(candidate, holds, current.now)
 		}
 		if hasDiskFault(candidate.Report) {

@@ -66,28 +66,28 @@ type Claim struct {
 
 // New reads the token but does not use the network. The error is a [*textfile.Error] if the token is
 // missing, empty or readable by others.
-func New(o Options, k clouds.Cloud) (*Cloud, error) {
-	o.Logger = cmp.Or(o.Logger, hclog.NewNullLogger())
-	api, err := parseURL("api_url", cmp.Or(o.APIURL, k.APIURL))
+func New(options Options, kind clouds.Cloud) (*Cloud, error) {
+	options.Logger = cmp.Or(options.Logger, hclog.NewNullLogger())
+	api, err := parseURL("api_url", cmp.Or(options.APIURL, kind.APIURL))
 	if err != nil {
 		return nil, err
 	}
-	meta, err := parseURL("metadata_url", cmp.Or(o.MetadataURL, k.MetadataURL))
+	meta, err := parseURL("metadata_url", cmp.Or(options.MetadataURL, kind.MetadataURL))
 	if err != nil {
 		return nil, err
 	}
-	token, err := openToken(o, k)
+	token, err := openToken(options, kind)
 	if err != nil {
 		return nil, err
 	}
-	reads := rate.NewLimiter(rate.Limit(k.ReadsPerSecond), 10*k.ReadsPerSecond)
-	t := newTransport(o, k, token, reads)
-	c := &Cloud{
-		Kind: k, Log: o.Logger, API: api, Client: &http.Client{Transport: t, CheckRedirect: refuseRedirect}, Transport: t,
-		Token: token, Metadata: newMetadata(meta, o.Dial), Reads: reads,
+	reads := rate.NewLimiter(rate.Limit(kind.ReadsPerSecond), 10*kind.ReadsPerSecond)
+	transport := newTransport(options, kind, token, reads)
+	cloud := &Cloud{
+		Kind: kind, Log: options.Logger, API: api, Client: &http.Client{Transport: transport, CheckRedirect: refuseRedirect}, Transport: transport,
+		Token: token, Metadata: newMetadata(meta, options.Dial), Reads: reads,
 	}
-	c.SetID(o.Instance)
-	return c, nil
+	cloud.SetID(options.Instance)
+	return cloud, nil
 }
 
 // refuseRedirect makes a client return a redirect as the answer. Following it would send the token to whichever host it
@@ -97,18 +97,18 @@ func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLa
 // parseURL parses the URL that is configured for key. The path of the result ends in a slash, as godo requires. The error
 // does not contain a password.
 func parseURL(key, configured string) (*url.URL, error) {
-	u, err := url.Parse(configured)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" ||
-		u.User != nil || u.RawQuery != "" || u.Fragment != "" {
+	parsed, err := url.Parse(configured)
+	if err != nil || (parsed.Scheme != "http" && parsed.Scheme != "https") || parsed.Hostname() == "" ||
+		parsed.User != nil || parsed.RawQuery != "" || parsed.Fragment != "" {
 		if _, host, ok := strings.Cut(configured, "@"); ok {
 			configured = "…@" + host
 		}
 		return nil, fmt.Errorf("%s %q: want http(s)://HOST[:PORT]/[PREFIX/]", key, configured)
 	}
-	if !strings.HasSuffix(u.Path, "/") {
-		u.Path += "/"
+	if !strings.HasSuffix(parsed.Path, "/") {
+		parsed.Path += "/"
 	}
-	return u, nil
+	return parsed, nil
 }
 
 // Close closes idle connections.
@@ -136,9 +136,9 @@ func (c *Cloud) Self(ctx context.Context) (string, error) {
 	}
 	id, err := c.Identify(ctx)
 	if err != nil {
-		k := c.Kind
+		kind := c.Kind
 		return "", assigner.Errorf(assigner.Own, "%s is auto, and %w: is this %s of %s? Otherwise set provider.%s.%[1]s",
-			k.IDKey, err, k.NounWithArticle(), k.Title, k.Name)
+			kind.IDKey, err, kind.NounWithArticle(), kind.Title, kind.Name)
 	}
 	c.SetID(id)
 	return id, nil
@@ -164,10 +164,10 @@ func (c *Cloud) SetID(id string) {
 func (c *Cloud) WriteClaim(ctx context.Context, ip netip.Addr, instance string, check func() error, send func(context.Context) (action string, err error)) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, network.CloudRequestTimeout)
 	defer cancel()
-	ctx, p := withPermit(ctx, check)
-	defer p.stop(nil)
+	ctx, permit := withPermit(ctx, check)
+	defer permit.stop(nil)
 	action, err := send(ctx)
-	written, refusal := p.writeResult()
+	written, refusal := permit.writeResult()
 	if written {
 		c.claims.Store(ip, Claim{instance, time.Now()})
 	}
@@ -203,16 +203,16 @@ func (c *Cloud) ActionRunning(ctx context.Context, ip netip.Addr, action string,
 	if err != nil {
 		return false, fmt.Errorf("unknown action %q: %w", action, err)
 	}
-	a, err := get(ctx, id)
+	found, err := get(ctx, id)
 	switch {
 	case err != nil:
 		return false, err
-	case a == nil:
-		h, err := holder(ctx, ip)
-		return h.Locked, err
-	case a.Failed:
-		c.Log.Warn(assigner.ErrFailed.Error(), "ip", ip, "action", action, "reason", oneline.Of(a.Reason))
+	case found == nil:
+		holding, err := holder(ctx, ip)
+		return holding.Locked, err
+	case found.Failed:
+		c.Log.Warn(assigner.ErrFailed.Error(), "ip", ip, "action", action, "reason", oneline.Of(found.Reason))
 		return false, assigner.ErrFailed
 	}
-	return a.Running, nil
+	return found.Running, nil
 }

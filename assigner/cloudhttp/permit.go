@@ -38,14 +38,14 @@ var errPermitUsedUp = errors.New("the right to write this request is used up")
 // ErrNoPermit is the error of a request that would change something and has no permit. It is not sent.
 var ErrNoPermit = errors.New("a request that changes something needs a permit")
 
-// writeIfAllowed writes b to c if the permit is still valid for c and check succeeds.
-func (p *permit) writeIfAllowed(c *guardedConn, b []byte) (int, error) {
+// writeIfAllowed writes data to conn if the permit is still valid for conn and check succeeds.
+func (p *permit) writeIfAllowed(conn *guardedConn, data []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.refused != nil {
 		return 0, p.refused
 	}
-	if p.expired || (p.used != nil && p.used != c) {
+	if p.expired || (p.used != nil && p.used != conn) {
 		return 0, errPermitUsedUp
 	}
 	if err := p.check(); err != nil {
@@ -53,16 +53,16 @@ func (p *permit) writeIfAllowed(c *guardedConn, b []byte) (int, error) {
 		p.stop(err)
 		return 0, err
 	}
-	p.used = c
-	return c.Conn.Write(b)
+	p.used = conn
+	return conn.Conn.Write(data)
 }
 
 // expire ends the right to write, when the request is answered or has failed. No Write with this permit is running or will
 // succeed after expire has returned.
 func (p *permit) expire(answered bool) {
 	p.answered.Store(answered)
-	if c := p.armed.Load(); c != nil && !answered {
-		_ = c.Close() // ends a blocked Write
+	if conn := p.armed.Load(); conn != nil && !answered {
+		_ = conn.Close() // ends a blocked Write
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,18 +87,18 @@ type guardedConn struct {
 	connectTime time.Duration
 }
 
-// Write writes b if the permit allows it.
-func (c *guardedConn) Write(b []byte) (int, error) {
-	if p := c.permit.Load(); p != nil {
-		return p.writeIfAllowed(c, b)
+// Write writes data if the permit allows it.
+func (c *guardedConn) Write(data []byte) (int, error) {
+	if permit := c.permit.Load(); permit != nil {
+		return permit.writeIfAllowed(c, data)
 	}
-	return c.Conn.Write(b)
+	return c.Conn.Write(data)
 }
 
 // Close closes the connection. If a write has no answer, Close also discards the bytes that the kernel has not sent yet.
 // After a network failure the kernel could otherwise deliver them minutes later, when the right to write has ended.
 func (c *guardedConn) Close() error {
-	if p := c.permit.Load(); p != nil && !p.answered.Load() {
+	if permit := c.permit.Load(); permit != nil && !permit.answered.Load() {
 		if tcp, ok := c.Conn.(*net.TCPConn); ok {
 			_ = tcp.SetLinger(0)
 		}
@@ -109,16 +109,16 @@ func (c *guardedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// armConn gives p to the guardedConn below conn; p is nil for a read. It returns that guardedConn. If there is none, it closes conn
+// armConn gives granted to the guardedConn below conn; granted is nil for a read. It returns that guardedConn. If there is none, it closes conn
 // and returns nil.
-func armConn(conn net.Conn, p *permit) *guardedConn {
+func armConn(conn net.Conn, granted *permit) *guardedConn {
 	for inner := conn; ; {
-		if c, ok := inner.(*guardedConn); ok {
-			c.permit.Store(p)
-			if p != nil {
-				p.armed.Store(c)
+		if guarded, ok := inner.(*guardedConn); ok {
+			guarded.permit.Store(granted)
+			if granted != nil {
+				granted.armed.Store(guarded)
 			}
-			return c
+			return guarded
 		}
 		layer, ok := inner.(interface{ NetConn() net.Conn }) // *tls.Conn
 		if !ok {
@@ -135,12 +135,12 @@ type permitKey struct{}
 // request.
 func withPermit(ctx context.Context, check func() error) (context.Context, *permit) {
 	ctx, stop := context.WithCancelCause(ctx)
-	p := &permit{check: check, stop: stop}
-	return context.WithValue(ctx, permitKey{}, p), p
+	granted := &permit{check: check, stop: stop}
+	return context.WithValue(ctx, permitKey{}, granted), granted
 }
 
 // permitFromContext returns the permit that withPermit has added to ctx, or nil.
 func permitFromContext(ctx context.Context) *permit {
-	p, _ := ctx.Value(permitKey{}).(*permit)
-	return p
+	granted, _ := ctx.Value(permitKey{}).(*permit)
+	return granted
 }

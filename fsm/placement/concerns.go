@@ -116,7 +116,7 @@ func (p *placer) listConcerns(addr Address, standby Candidate) concerns {
 		p.listNetworkConcerns(addr, standby), p.listBalancerConcerns(addr, holder, standby),
 		p.listBackendConcerns(holder, standby), p.listCloudConcerns(addr, standby),
 	)
-	slices.SortFunc(all, func(x, y concern) int { return cmp.Compare(x.kind, y.kind) })
+	slices.SortFunc(all, func(first, second concern) int { return cmp.Compare(first.kind, second.kind) })
 	return all
 }
 
@@ -256,7 +256,7 @@ func (p *placer) listCloudConcerns(addr Address, standby Candidate) (all concern
 	return all
 }
 
-// onlyIf returns m if condition is true, and otherwise noMove.
+// onlyIf returns move if condition is true, and otherwise noMove.
 func (m moveKind) onlyIf(condition bool) moveKind {
 	if condition {
 		return m
@@ -264,16 +264,16 @@ func (m moveKind) onlyIf(condition bool) moveKind {
 	return noMove
 }
 
-func (all *concerns) add(c concern) { *all = append(*all, c) }
+func (all *concerns) add(item concern) { *all = append(*all, item) }
 
 // preventing returns the concerns that prevent this kind of move.
 func (all concerns) preventing(move moveKind) concerns {
-	return slices.DeleteFunc(slices.Clone(all), func(c concern) bool { return c.prevents < move })
+	return slices.DeleteFunc(slices.Clone(all), func(item concern) bool { return item.prevents < move })
 }
 
 // find returns the concern of this kind, or the zero concern if there is none.
 func (all concerns) find(kind concernKind) concern {
-	if i := slices.IndexFunc(all, func(c concern) bool { return c.kind == kind }); i >= 0 {
+	if i := slices.IndexFunc(all, func(item concern) bool { return item.kind == kind }); i >= 0 {
 		return all[i]
 	}
 	return concern{}
@@ -281,18 +281,18 @@ func (all concerns) find(kind concernKind) concern {
 
 // has reports whether there is a concern of any of these kinds.
 func (all concerns) has(kinds ...concernKind) bool {
-	return slices.ContainsFunc(all, func(c concern) bool { return slices.Contains(kinds, c.kind) })
+	return slices.ContainsFunc(all, func(item concern) bool { return slices.Contains(kinds, item.kind) })
 }
 
 // awaitChecks reports whether it is too early to tell if the standby would serve most clients.
 func (all concerns) awaitChecks() bool {
-	return slices.ContainsFunc(all, func(c concern) bool { return c.awaitsChecks })
+	return slices.ContainsFunc(all, func(item concern) bool { return item.awaitsChecks })
 }
 
 // worstLoss returns the most that clients would lose on the standby.
 func (all concerns) worstLoss() (worst clientLoss) {
-	for _, c := range all {
-		worst = max(worst, c.loss)
+	for _, item := range all {
+		worst = max(worst, item.loss)
 	}
 	return worst
 }
@@ -303,23 +303,23 @@ func (all concerns) compare(other concerns) int {
 	return slices.CompareFunc(all, other, compareConcerns)
 }
 
-// compareConcerns returns a positive number if x is the more serious concern.
-func compareConcerns(x, y concern) int {
-	return cmp.Or(cmp.Compare(y.kind, x.kind), cmp.Compare(x.weight, y.weight))
+// compareConcerns returns a positive number if first is the more serious concern.
+func compareConcerns(first, second concern) int {
+	return cmp.Or(cmp.Compare(second.kind, first.kind), cmp.Compare(first.weight, second.weight))
 }
 
 // costMoreThan reports whether clients would be served worse with these concerns than with other. Unlike compare, it ignores
 // whether the address could move.
 func (all concerns) costMoreThan(other concerns) bool {
-	costsNothing := func(c concern) bool { return c.loss == losesNothing }
+	costsNothing := func(item concern) bool { return item.loss == losesNothing }
 	return slices.DeleteFunc(slices.Clone(all), costsNothing).compare(slices.DeleteFunc(slices.Clone(other), costsNothing)) > 0
 }
 
 // explainLead returns why the standby with these concerns ranks before the standby with worse, or the zero Reason if they tie.
 func (all concerns) explainLead(worse concerns) fsm.Reason {
-	for i, c := range worse {
-		if i >= len(all) || compareConcerns(all[i], c) != 0 {
-			return c.why
+	for i, item := range worse {
+		if i >= len(all) || compareConcerns(all[i], item) != 0 {
+			return item.why
 		}
 	}
 	return fsm.Reason{}

@@ -195,8 +195,8 @@ func recoveryDeadline(addr Address, holder Candidate, targets []rankedTarget) ti
 // flapDeadline returns when addr may fail over again under the limit of maxFlaps repeated failovers per flapWindow. The result is
 // zero or in the past if the limit has not been reached.
 func flapDeadline(addr Address) time.Time {
-	if n := len(addr.Flaps) - maxFlaps; n >= 0 {
-		return addr.Flaps[n].Add(flapWindow)
+	if index := len(addr.Flaps) - maxFlaps; index >= 0 {
+		return addr.Flaps[index].Add(flapWindow)
 	}
 	return time.Time{}
 }

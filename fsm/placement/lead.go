@@ -12,14 +12,14 @@ import (
 // ties are broken in favor of holder, then of eligible members, then of members that are not damped, and last by priority.
 func Leaders(members []Candidate, holder string) []Candidate {
 	canLead := slices.DeleteFunc(slices.Clone(members), func(candidate Candidate) bool { return !candidate.canLead() })
-	slices.SortFunc(canLead, func(a, b Candidate) int {
+	slices.SortFunc(canLead, func(first, second Candidate) int {
 		return cmp.Or(
-			boolToInt(a.Member.Role == fsm.RoleWitness)-boolToInt(b.Member.Role == fsm.RoleWitness),
-			boolToInt(b.canWrite())-boolToInt(a.canWrite()),
-			boolToInt(b.Member.ID == holder)-boolToInt(a.Member.ID == holder),
-			boolToInt(isEligible(b))-boolToInt(isEligible(a)),
-			boolToInt(a.Damped())-boolToInt(b.Damped()),
-			compareBestFirst(a, b),
+			boolToInt(first.Member.Role == fsm.RoleWitness)-boolToInt(second.Member.Role == fsm.RoleWitness),
+			boolToInt(second.canWrite())-boolToInt(first.canWrite()),
+			boolToInt(second.Member.ID == holder)-boolToInt(first.Member.ID == holder),
+			boolToInt(isEligible(second))-boolToInt(isEligible(first)),
+			boolToInt(first.Damped())-boolToInt(second.Damped()),
+			compareBestFirst(first, second),
 		)
 	})
 	return canLead

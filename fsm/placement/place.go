@@ -65,10 +65,10 @@ func (p *placer) placementOrder() []int {
 			unheld = append(unheld, index)
 		}
 	}
-	slices.SortFunc(held, func(i, j int) int {
-		first, _ := p.findMember(p.Addresses[i].Holder)
-		second, _ := p.findMember(p.Addresses[j].Holder)
-		return cmp.Or(p.countAddresses(second, true)-p.countAddresses(first, true), compareBestFirst(second, first), j-i)
+	slices.SortFunc(held, func(firstIndex, secondIndex int) int {
+		first, _ := p.findMember(p.Addresses[firstIndex].Holder)
+		second, _ := p.findMember(p.Addresses[secondIndex].Holder)
+		return cmp.Or(p.countAddresses(second, true)-p.countAddresses(first, true), compareBestFirst(second, first), secondIndex-firstIndex)
 	})
 	return append(unheld, held...)
 }
@@ -221,8 +221,8 @@ func (a Address) isRefusedForHolder() bool {
 }
 
 // boolToInt returns 1 for true and 0 for false, for counting and for sorting by a condition.
-func boolToInt(b bool) int {
-	if b {
+func boolToInt(value bool) int {
+	if value {
 		return 1
 	}
 	return 0

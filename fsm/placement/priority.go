@@ -55,19 +55,19 @@ func Eligible(candidate Candidate) (bool, fsm.Reason) {
 	return why.Code == fsm.ReasonEligible, why
 }
 
-// compareRank returns a positive number if x ranks above y, and a negative number if y ranks above x. The higher effective
+// compareRank returns a positive number if first ranks above second, and a negative number if it ranks below. The higher effective
 // priority wins. As in VRRP (RFC 9568 section 6.4.3), the higher IP address breaks a tie, with IPv6 above IPv4. The port and the
 // member ID break any remaining tie, so two different members never rank equal.
-func compareRank(x, y Candidate) int {
+func compareRank(first, second Candidate) int {
 	return cmp.Or(
-		cmp.Compare(x.effectivePriority(), y.effectivePriority()),
-		x.parseAddress().Compare(y.parseAddress()),
-		cmp.Compare(x.Member.ID, y.Member.ID),
+		cmp.Compare(first.effectivePriority(), second.effectivePriority()),
+		first.parseAddress().Compare(second.parseAddress()),
+		cmp.Compare(first.Member.ID, second.Member.ID),
 	)
 }
 
 // compareBestFirst is compareRank reversed, for sorting members from the highest rank to the lowest.
-func compareBestFirst(x, y Candidate) int { return compareRank(y, x) }
+func compareBestFirst(first, second Candidate) int { return compareRank(second, first) }
 
 // effectivePriority returns the member's priority after the weights of its health checks have been applied, or 0 if the member
 // has not reported yet.

@@ -27,7 +27,7 @@ func (p *placer) rankMembers(addr Address, include func(Candidate) bool) []ranke
 		}
 	}
 	// The members are already sorted by priority, and the stable sort keeps that order among equally good targets.
-	slices.SortStableFunc(targets, func(x, y rankedTarget) int { return x.concerns.compare(y.concerns) }) //lab:sort-targets
+	slices.SortStableFunc(targets, func(first, second rankedTarget) int { return first.concerns.compare(second.concerns) }) //lab:sort-targets
 	return targets
 }
 
