@@ -18,7 +18,7 @@ type address struct {
 	abandoned      fsm.Order
 	abandonedUntil time.Time
 
-	memory                 *assigner.Memory // what the last claim has left for the next one; nil before loadMemory has read the log
+	memory                 *assigner.Memory // what the last claim has left for the next; nil before loadMemory
 	call                   *claimerCall     // the call of the Claimer that is under way; nil if there is none
 	due                    time.Time        // when to call the Claimer next, unless the address must move at once
 	verificationsSinceMove int              // how many of verifyDelaysAfterMove have been used
@@ -30,8 +30,11 @@ type address struct {
 	probesLost   bool // placement.Reach.Unanswered at the last step: probes of the client path got no answer
 	mustVerify   bool // such probes were lost, and the cloud has not been asked since
 	hintsAgreed  bool // the hints have shown the address where the last move has brought it
-	wasVacant    bool // the last verification has found assigner.Holding.Vacant, and nothing has contradicted that since
-	// reclaimCause is why the provider needs a new claim, although nothing has moved the address away; otherwise it is "".
+	// wasVacant says that the last verification has found assigner.Holding.Vacant, and that nothing has contradicted
+	// that since.
+	wasVacant bool
+	// reclaimCause is why the provider needs a new claim, although nothing has moved the address away. It is "" if the
+	// provider needs none.
 	reclaimCause reclaim.Cause
 
 	// The following fields describe how the latest calls of the Claimer have failed: see retry.go.
@@ -40,14 +43,16 @@ type address struct {
 	lastError    string
 	lastCause    view.ErrorCause
 	missing      bool // the cloud does not know the address
-	pollsFail    bool // the cloud has accepted the move of the current call, and has failed to answer questions about it
+	// pollsFail says that the cloud has accepted the move of the current call, and has failed to answer questions about
+	// it.
+	pollsFail bool
 }
 
 // isConfirmed reports whether the address is where it belongs.
 func (a *address) isConfirmed() bool { return a.target != "" && a.member == a.target }
 
-// unansweredOrder returns the order for the address that the cloud may have carried out without an answer. An order that was
-// given up still counts for lateOrderWindow, as long as the address belongs at its holder.
+// unansweredOrder returns the order for the address that the cloud may have carried out without an answer. An order
+// that was given up still counts for lateOrderWindow, as long as the address belongs at its holder.
 func (a *address) unansweredOrder(place placement.Placement, state fsm.State, now time.Time) fsm.Order {
 	order, isOpen := state.OpenOrder(place.IP)
 	if !isOpen && a.abandonedUntil.After(now) && place.Member == state.Claims[place.IP].Holder {
@@ -74,8 +79,8 @@ func (a *address) notePlacement(place placement.Placement, now time.Time) {
 	}
 }
 
-// noteReach makes a verification due when probes get lost, because somebody may have moved the address away. It does not
-// interrupt an order.
+// noteReach makes a verification due when probes get lost, because somebody may have moved the address away. It does
+// not interrupt an order.
 func (a *address) noteReach(viewAddr placement.Address, now time.Time) {
 	if viewAddr.Reach.Unanswered && !a.probesLost && a.failures == 0 && viewAddr.Ordered == "" {
 		a.due = now
@@ -84,7 +89,8 @@ func (a *address) noteReach(viewAddr placement.Address, now time.Time) {
 	a.probesLost = viewAddr.Reach.Unanswered
 }
 
-// noteReclaimCause notes that the provider needs a new claim. It cancels a call that would take the missing claim for a drift.
+// noteReclaimCause notes that the provider needs a new claim. It cancels a call that would take the missing claim for a
+// drift.
 func (a *address) noteReclaimCause(cause reclaim.Cause, now time.Time) {
 	a.reclaimCause = cause
 	if cause == reclaim.Lapsed {

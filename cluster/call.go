@@ -47,7 +47,8 @@ func (n *Node) endCall(call *claimerCall, handleResult func()) {
 			return
 		}
 		if call.beganAfterLostProbes && !wasCancelled {
-			call.addr.mustVerify = false // Even a call that has failed counts, or the failover would wait for the cloud.
+			// Even a call that has failed counts, or the failover would wait for the cloud.
+			call.addr.mustVerify = false
 		}
 		handleResult()
 	})

@@ -50,7 +50,9 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 
 // handleClaimResult acts on what the Claimer has returned for order. isStillHere says that this machine had kept the
 // address when the claim began.
-func (l *loop) handleClaimResult(addr *address, order fsm.Order, outcome assigner.Outcome, isStillHere bool, err error) {
+func (l *loop) handleClaimResult(
+	addr *address, order fsm.Order, outcome assigner.Outcome, isStillHere bool, err error,
+) {
 	addr.memory = &outcome.After
 	if err != nil {
 		l.noteFailure(addr, order, outcome, err)

@@ -7,7 +7,7 @@ type action string
 
 const (
 	actionWait    action = "wait"    // do nothing until the loop has news, such as the end of a call or a commit
-	actionCancel  action = "cancel"  // cancel the call of the Claimer that is under way; a later step starts the next call
+	actionCancel  action = "cancel"  // cancel the Claimer's call that is under way; a later step starts the next call
 	actionAbandon action = "abandon" // delete the address's order from the log
 	actionVerify  action = "verify"  // ask the cloud where the address is, and write nothing
 	actionClaim   action = "claim"   // make sure that the address is at its target, and move it there if it is not

@@ -16,8 +16,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// SetHealth sets the results of the local checks. returning says that systemd is starting a failed balancer again. detect is
-// how long it took to notice the change, for the record of a move that follows.
+// SetHealth sets the results of the local checks. returning says that systemd is starting a failed balancer again.
+// detect is how long it took to notice the change, for the record of a move that follows.
 func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duration) {
 	_, was := n.self.get()
 	report, changed := n.self.setChecks(checks, returning, detect)
@@ -30,8 +30,8 @@ func (n *Node) SetHealth(checks []fsm.Check, returning bool, detect time.Duratio
 	n.wakeUp()
 }
 
-// SetClientPorts sets the ports at which the balancer on this machine serves clients, or nil if they are not known. A standby that
-// lacks a port ranks behind the others, and the status warns. The caller must not change ports afterwards.
+// SetClientPorts sets the ports at which the balancer on this machine serves clients, or nil if they are not known. A
+// standby that lacks a port ranks behind the others, and the status warns. The caller must not change ports afterwards.
 func (n *Node) SetClientPorts(ports *fsm.ClientPorts) {
 	if _, changed := n.self.update(func(report *fsm.Report) { report.ClientPorts = ports }); changed {
 		n.wakeUp()
@@ -46,7 +46,8 @@ func (n *Node) IsStandby() bool { return n.replica.FSM.IsStandby(n.cfg.Member.ID
 
 func (n *Node) logHealth(report fsm.Report, detect time.Duration) {
 	member, _ := n.self.get()
-	n.logEvent("verdict", "health", report.Health, "priority", report.Priority, "base", member.Priority, "detect", detect)
+	n.logEvent("verdict",
+		"health", report.Health, "priority", report.Priority, "base", member.Priority, "detect", detect)
 }
 
 // forwardTimeout bounds the delivery of a report. If a report is lost, the leader gets it with its next probe.
@@ -127,7 +128,10 @@ type selfReport struct {
 // init sets the first report of this process.
 func (s *selfReport) init(member fsm.Member, boot string, local bool) {
 	s.member, s.local = member, local
-	s.report = fsm.Report{Member: member.ID, Boot: boot, Seq: 1, Health: fsm.HealthUnknown, Priority: member.Priority, CanHold: !local}
+	s.report = fsm.Report{
+		Member: member.ID, Boot: boot, Seq: 1,
+		Health: fsm.HealthUnknown, Priority: member.Priority, CanHold: !local,
+	}
 	if member.Role == fsm.RoleWitness {
 		s.report.Health = fsm.HealthOK
 	}
@@ -140,17 +144,19 @@ func (s *selfReport) get() (fsm.Member, fsm.Report) {
 	return s.member, s.report
 }
 
-// update lets do modify the report. It returns the report, and whether it says anything new. A change in the outputs of the
-// checks alone does not count as new.
+// update lets do modify the report. It returns the report, and whether it says anything new. A change in the outputs of
+// the checks alone does not count as new.
 func (s *selfReport) update(do func(report *fsm.Report)) (report fsm.Report, changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.report
 	do(&s.report)
-	// A new check has nothing to say yet.
-	sameChecks := len(old.Checks) != len(s.report.Checks) || slices.EqualFunc(old.Checks, s.report.Checks, func(before, after fsm.Check) bool {
+	haveSameFaults := func(before, after fsm.Check) bool {
 		return slices.Equal(before.Missing, after.Missing) && before.TimedOut == after.TimedOut
-	})
+	}
+	// A new check has nothing to say yet.
+	sameChecks := len(old.Checks) != len(s.report.Checks) ||
+		slices.EqualFunc(old.Checks, s.report.Checks, haveSameFaults)
 	sameService := old.Service.HasSameFaults(s.report.Service)
 	old.Checks, old.Service = s.report.Checks, s.report.Service
 	changed = !sameChecks || !sameService || !reflect.DeepEqual(old, s.report)
@@ -191,13 +197,15 @@ const (
 	numCauses
 )
 
-// clearFault ends the fault of one cause. Like the methods that set a fault, it reports whether the node's report has changed.
+// clearFault ends the fault of one cause. Like the methods that set a fault, it reports whether the node's report has
+// changed.
 func (s *selfReport) clearFault(cause faultCause) bool { return s.storeFault(cause, writeFault{}) }
 
 // setDiskFault says that writes to the data directory fail with err.
 func (s *selfReport) setDiskFault(err error) bool {
 	cause := view.ErrorCause{Key: view.CauseDataDirectory, Text: oneline.Of(err.Error())}
-	return s.storeFault(causeDisk, writeFault{text: "it cannot write to its data directory: " + cause.Text, cause: cause})
+	fault := writeFault{text: "it cannot write to its data directory: " + cause.Text, cause: cause}
+	return s.storeFault(causeDisk, fault)
 }
 
 // hasDiskFault reports whether report has a fault from setDiskFault.
@@ -208,9 +216,13 @@ func hasDiskFault(report *fsm.Report) bool {
 // setClaimFault says that the Claimer fails for ip with err, which may have a remedy.
 func (s *selfReport) setClaimFault(err error, ip netip.Addr) bool {
 	fact, advice := remedy.SplitAdvice(err)
-	fault := writeFault{text: oneline.Of(fact), cause: findCloudCause(err, ip), remedy: oneline.Of(advice.Text), command: cmp.Or(advice.Commands...)}
+	fault := writeFault{
+		text: oneline.Of(fact), cause: findCloudCause(err, ip),
+		remedy: oneline.Of(advice.Text), command: cmp.Or(advice.Commands...),
+	}
 	if fault.remedy != "" {
-		fault.text += "; " + fault.remedy // Only the fact is shortened, so that Report.ClaimFact finds the whole remedy.
+		// Only the fact is shortened, so that Report.ClaimFact finds the whole remedy.
+		fault.text += "; " + fault.remedy
 	}
 	return s.storeFault(causeClaim, fault)
 }
@@ -220,8 +232,8 @@ func (s *selfReport) setAwaitsAddress() bool {
 	return s.storeFault(causeClaim, writeFault{text: "it waits for its new public address", awaitsAddress: true})
 }
 
-// writeFault says why this node cannot write to the cloud. remedy is the part of text that says what to do, and command its
-// first command.
+// writeFault says why this node cannot write to the cloud. remedy is the part of text that says what to do, and command
+// its first command.
 type writeFault struct {
 	text, remedy, command string
 	cause                 view.ErrorCause
@@ -233,7 +245,8 @@ func (s *selfReport) storeFault(cause faultCause, fault writeFault) bool {
 		s.faults[cause] = fault
 		first := cmp.Or(s.faults[:]...)
 		report.ClaimFault, report.ClaimRemedy, report.ClaimCommand = first.text, first.remedy, first.command
-		report.ClaimCause, report.ClaimCauseKey, report.AwaitsAddress = first.cause.Text, string(first.cause.Key), first.awaitsAddress
+		report.ClaimCause, report.ClaimCauseKey = first.cause.Text, string(first.cause.Key)
+		report.AwaitsAddress = first.awaitsAddress
 		// A node that only cannot write may have an address if others can write for it.
 		report.CanHold = !s.local && s.faults[causeDisk].text == ""
 	})
@@ -276,8 +289,8 @@ func (n *Node) SetPolicy(policy Policy) {
 		if !changed {
 			return
 		}
-		// Do not forward this report: the leader would see the new priority with the old preempt settings. The leader's next
-		// probe brings both.
+		// Do not forward this report: the leader would see the new priority with the old preempt settings. The leader's
+		// next probe brings both.
 		if l.forwardedSeq == report.Seq-1 {
 			l.forwardedSeq = report.Seq
 		}
@@ -288,7 +301,8 @@ func (n *Node) SetPolicy(policy Policy) {
 // setPolicy changes the policy. It returns the report, and whether the effective priority has changed.
 func (s *selfReport) setPolicy(policy Policy) (fsm.Report, bool) {
 	return s.update(func(report *fsm.Report) {
-		s.member.Priority, s.member.Preempt, s.member.PreemptDelay = policy.Priority, policy.Preempt, policy.PreemptDelay
+		s.member.Priority = policy.Priority
+		s.member.Preempt, s.member.PreemptDelay = policy.Preempt, policy.PreemptDelay
 		s.member.RestartGrace, s.member.MoveAfter, s.member.Pair = policy.RestartGrace, policy.MoveAfter, policy.Pair
 		s.member.LacksAlerts = policy.LacksAlerts
 		_, report.Priority = fsm.AssessHealth(policy.Priority, report.Checks)

@@ -35,7 +35,8 @@ func (b statusBuilder) memberState(member placement.Candidate, addresses []view.
 			return view.StateBackup
 		}
 		if b.leaderID != "" && !b.caughtUp {
-			return view.StateMaster // A leader has returned, and the log that is being replayed may not name the holder yet.
+			// A leader has returned, and the log that is being replayed may not name the holder yet.
+			return view.StateMaster
 		}
 	}
 	return b.stateByAddresses(id, addresses)
@@ -69,7 +70,8 @@ func (b statusBuilder) stateByAddresses(id string, addresses []view.Address) vie
 	return view.StateBackup
 }
 
-// targetOf returns the ID of the member that has the address ip or is about to get it, and whether a move has been ordered.
+// targetOf returns the ID of the member that has the address ip or is about to get it, and whether a move has been
+// ordered.
 func (b statusBuilder) targetOf(ip netip.Addr) (id string, moving bool) {
 	id, moving = b.state.HolderOf(ip)
 	if order, open := b.state.OpenOrder(ip); open {

@@ -18,12 +18,15 @@ type snapshot struct {
 	decision placement.Decision
 }
 
-// publishStatus stores the status of this step, and reports what has changed to the log and to Config.Notify. lead is nil unless
-// decision is a leader's.
+// publishStatus stores the status of this step, and reports what has changed to the log and to Config.Notify. lead is
+// nil unless decision is a leader's.
 func (l *loop) publishStatus(current reading, decision placement.Decision, lead *leaderState) {
 	maps.DeleteFunc(l.elections, func(_ uint64, at time.Time) bool { return current.now.Sub(at) > view.ElectionWindow })
 	l.lastLeader.update(current)
-	builder := statusBuilder{Node: l.Node, reading: current, decision: decision, lead: lead, formerAddresses: l.formerAddresses, elections: len(l.elections)}
+	builder := statusBuilder{
+		Node: l.Node, reading: current, decision: decision, lead: lead,
+		formerAddresses: l.formerAddresses, elections: len(l.elections),
+	}
 	builder.lastLeaderContact = l.lastLeader.contactAt
 	l.portGaps, builder.findings = trackPortGaps(l.portGaps, decision, current.now)
 	builder.findings = append(l.unfinishedElectionFindings(current.now), builder.findings...)
@@ -35,8 +38,8 @@ func (l *loop) publishStatus(current reading, decision placement.Decision, lead 
 	l.changes.Update(status, lead != nil, l.stopping) // a node that stops has nothing more to notify of
 }
 
-// Status returns the cluster as this node sees it. While the loop runs, the status comes from a step that began after the call,
-// so it shows what the caller has just changed. It may be called at any time, but not on the loop.
+// Status returns the cluster as this node sees it. While the loop runs, the status comes from a step that began after
+// the call, so it shows what the caller has just changed. It may be called at any time, but not on the loop.
 func (n *Node) Status() view.Status {
 	if n.running.Load() {
 		answered := n.statusRequests.add()

@@ -54,7 +54,8 @@ func (n *Node) readHolder(ctx context.Context, ip netip.Addr, verifier string) (
 	}
 	instance, err := n.cfg.Peers.Holder(ctx, verifier, n.replica.AddressOf(verifier), ip)
 	if err != nil {
-		return assigner.Holding{}, assigner.Errorf(assigner.Shared, "ask %s for the holder: %w", n.replica.NameOf(verifier), err)
+		return assigner.Holding{}, assigner.Errorf(assigner.Shared,
+			"ask %s for the holder: %w", n.replica.NameOf(verifier), err)
 	}
 	return assigner.Holding{Instance: instance}, nil
 }
@@ -68,9 +69,11 @@ func (n *Node) Holder(ctx context.Context, ip netip.Addr) (instance string, err 
 	return holding.Instance, err
 }
 
-// handleVerification acts on holding, the cloud's answer. order would bring the address to where it belongs, unanswered is
-// an earlier order that the cloud has not answered, and lastMove is the last move that the cloud has accepted.
-func (l *loop) handleVerification(addr *address, order, unanswered fsm.Order, holding assigner.Holding, lastMove assigner.Move) {
+// handleVerification acts on holding, the cloud's answer. order would bring the address to where it belongs, unanswered
+// is an earlier order that the cloud has not answered, and lastMove is the last move that the cloud has accepted.
+func (l *loop) handleVerification(
+	addr *address, order, unanswered fsm.Order, holding assigner.Holding, lastMove assigner.Move,
+) {
 	now, outdated := time.Now(), !holding.Unknown && lastMove.Outdated(holding.Instance)
 	if outdated {
 		holding.Instance = lastMove.To
@@ -106,9 +109,12 @@ func (l *loop) handleVerification(addr *address, order, unanswered fsm.Order, ho
 
 // verifyDelaysAfterMove are the delays before the verifications that follow a move. They are short because a write of a
 // former leader may still be on its way, or in the cloud's queue.
-var verifyDelaysAfterMove = []time.Duration{2 * time.Second, 3 * time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second}
+var verifyDelaysAfterMove = []time.Duration{
+	2 * time.Second, 3 * time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second,
+}
 
-// planVerification returns when to verify the address again. After a move, each call uses up one of verifyDelaysAfterMove.
+// planVerification returns when to verify the address again. After a move, each call uses up one of
+// verifyDelaysAfterMove.
 func (a *address) planVerification(interval time.Duration) time.Time {
 	interval = time.Duration(float64(interval) * (0.8 + 0.4*rand.Float64()))
 	if a.isConfirmed() && a.verificationsSinceMove < len(verifyDelaysAfterMove) {

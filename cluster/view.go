@@ -17,8 +17,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// reading is what raft and the log say at one moment. A step reads them once, so that its decision and its status agree with each
-// other, whatever raft does meanwhile.
+// reading is what raft and the log say at one moment. A step reads them once, so that its decision and its status agree
+// with each other, whatever raft does meanwhile.
 type reading struct {
 	now     time.Time
 	state   fsm.State
@@ -28,12 +28,13 @@ type reading struct {
 	term, commitIndex       uint64
 	leaderID, leaderAddress string
 	lastContact             time.Time // with a leader, which may be this node; zero if there has been none
-	// caughtUp says that this node has applied all entries that it lacked when it started or regained a leader. replayed says
-	// that it has applied the log that was on its disk.
+	// caughtUp says that this node has applied all entries that it lacked when it started or regained a leader.
+	// replayed says that it has applied the log that was on its disk.
 	caughtUp, replayed bool
 }
 
-// readRaft returns a reading. It asks how complete the log is before it copies the state, because the state only gets newer.
+// readRaft returns a reading. It asks how complete the log is before it copies the state, because the state only gets
+// newer.
 func (n *Node) readRaft() reading {
 	current := reading{now: time.Now(), caughtUp: n.refreshCaughtUp()}
 	current.replayed = n.replica.Raft.AppliedIndex() >= n.replica.StoredLog.Last
@@ -41,10 +42,12 @@ func (n *Node) readRaft() reading {
 	current.role = n.replica.Raft.State()
 	current.term = n.replica.Raft.CurrentTerm()
 	current.commitIndex = n.replica.Raft.CommitIndex()
-	if contact := n.replica.Raft.LastContact(); !contact.IsZero() { // raft also counts a vote that it has granted as a contact.
+	if contact := n.replica.Raft.LastContact(); !contact.IsZero() {
+		// raft also counts a vote that it has granted as a contact.
 		current.lastContact = fsm.Earliest(contact, current.now.Add(-n.transport.Leaderless()))
 	}
-	switch namesSelf := current.leaderID == n.cfg.Member.ID; { // raft changes its role and its leader one after the other
+	// raft changes its role and its leader one after the other
+	switch namesSelf := current.leaderID == n.cfg.Member.ID; {
 	case current.role == raft.Leader && !namesSelf:
 		current.role = raft.Follower
 	case current.role != raft.Leader && namesSelf:
@@ -60,15 +63,15 @@ func (r reading) hasRecentLeader() bool {
 	return r.role == raft.Leader || (r.caughtUp && r.now.Sub(r.lastContact) < election.LeaderlessGrace)
 }
 
-// refreshCaughtUp updates, and then returns, whether this node has applied all entries that it lacked when it started or
-// regained a leader. raft counts an entry as applied a moment too early, so the StoreTimes must agree.
+// refreshCaughtUp updates, and then returns, whether this node has applied all entries that it lacked when it started
+// or regained a leader. raft counts an entry as applied a moment too early, so the StoreTimes must agree.
 func (n *Node) refreshCaughtUp() bool {
 	n.transport.NoteApplied(n.replica.Raft.AppliedIndex(), n.storeTimes.AppliedAll)
 	return !n.transport.Behind()
 }
 
-// loggedView returns the cluster as the configuration and the log describe it. The members count as reachable if there is a
-// leader. For this node it uses the current report.
+// loggedView returns the cluster as the configuration and the log describe it. The members count as reachable if there
+// is a leader. For this node it uses the current report.
 func (n *Node) loggedView(current reading) placement.View {
 	state := current.state
 	clusterView := placement.View{
@@ -78,7 +81,8 @@ func (n *Node) loggedView(current reading) placement.View {
 		Members: make([]placement.Candidate, len(current.servers)),
 	}
 	for _, ip := range n.replica.FloatingIPs(state) {
-		clusterView.Addresses = append(clusterView.Addresses, placement.LoggedAddress(state, ip, n.cfg.Spread, current.now))
+		addr := placement.LoggedAddress(state, ip, n.cfg.Spread, current.now)
+		clusterView.Addresses = append(clusterView.Addresses, addr)
 	}
 	for i, server := range current.servers {
 		clusterView.Members[i] = n.loggedCandidate(server, current)
@@ -94,7 +98,8 @@ func (n *Node) loggedCandidate(server raft.Server, current reading) placement.Ca
 		member = fsm.Member{ID: id, Name: datadir.NodeName(id), Address: string(server.Address)}
 	}
 	candidate := placement.Candidate{
-		Member: member, Voter: server.Suffrage == raft.Voter, Reachable: isLogged && current.leaderID != "", CaughtUp: true,
+		Member: member, Voter: server.Suffrage == raft.Voter,
+		Reachable: isLogged && current.leaderID != "", CaughtUp: true,
 	}
 	candidate.Faults = current.state.Faults(member.Name, current.now)
 	candidate.Excuse = current.state.Excuses[id]
@@ -131,7 +136,9 @@ func (l *loop) decide(current reading) placement.Decision {
 		candidate := &clusterView.Members[i]
 		candidate.InFaultSince = l.signs[candidate.Member.ID].inFaultSince
 		if candidate.Member.ID != clusterView.Self {
-			holds := slices.ContainsFunc(clusterView.Addresses, func(addr placement.Address) bool { return addr.Holder == candidate.Member.ID })
+			holds := slices.ContainsFunc(clusterView.Addresses, func(addr placement.Address) bool {
+				return addr.Holder == candidate.Member.ID
+			})
 			l.addProbeAnswer(candidate, holds, current.now)
 		}
 		if hasDiskFault(candidate.Report) {
@@ -169,16 +176,18 @@ func (l *loop) addCloudAnswers(viewAddr *placement.Address, current reading) {
 		viewAddr.FoundAt = current.state.MemberWith(addr.instance).ID
 	}
 	if viewAddr.Away && order.To != viewAddr.Holder && wasMovedDespite(order, addr.instance, viewAddr.FoundAt) {
-		viewAddr.Ordered = "" // Otherwise the probes that get lost on the way to the holder would keep counting against it.
+		// Otherwise the probes that get lost on the way to the holder would keep counting against it.
+		viewAddr.Ordered = ""
 	}
 	viewAddr.Vacant = l.isVacant(*viewAddr, current.state)
 	if !l.cfg.Local {
 		return
 	}
-	maps.Copy(viewAddr.Refused, l.handovers.listDelays(current.now)) // These members would have to lead to get the address.
+	// These members would have to lead to get the address.
+	maps.Copy(viewAddr.Refused, l.handovers.listDelays(current.now))
 	if _, refused := viewAddr.Refused[viewAddr.Holder]; refused && viewAddr.Holder != l.cfg.Member.ID {
-		// The former leader has found that the holder does not have the address. If this leader had to verify that first, it
-		// would hand the leadership back at once.
+		// The former leader has found that the holder does not have the address. If this leader had to verify that
+		// first, it would hand the leadership back at once.
 		viewAddr.Away = true
 	}
 }
@@ -191,17 +200,18 @@ func (l *loop) isVacant(viewAddr placement.Address, state fsm.State) bool {
 	case holder != viewAddr.Holder:
 		return false // That member is only the target of a move, and has never had the address.
 	case state.Paused != nil:
-		// Only the process that had the address claims it again. An operator may have restarted buoy to drop it, or may have left
-		// it to keepalived.
+		// Only the process that had the address claims it again. An operator may have restarted buoy to drop it, or may
+		// have left it to keepalived.
 		return addr.wasVacant && state.Ticket.Boot == l.boot && addr.reclaimCause != reclaim.Keepalived
 	case holder != l.cfg.Member.ID:
-		return state.Members[holder].Provider == "layer2" // The holder's claim has ended with its term. It must lead, and verify.
+		// The holder's claim has ended with its term. It must lead, and verify.
+		return state.Members[holder].Provider == "layer2"
 	}
 	return addr.wasVacant
 }
 
-// wasMovedDespite reports whether the cloud has declined order, and something else has moved the address. instance is where
-// the address is, if anywhere, and member is the ID of the member there, if any.
+// wasMovedDespite reports whether the cloud has declined order, and something else has moved the address. instance is
+// where the address is, if anywhere, and member is the ID of the member there, if any.
 func wasMovedDespite(order fsm.Order, instance, member string) bool {
 	if instance == "" {
 		return !order.MayBeUnanswered() // During a move, the address may be nowhere.
@@ -209,18 +219,20 @@ func wasMovedDespite(order fsm.Order, instance, member string) bool {
 	return order.Declined > 0 && member != order.To
 }
 
-// inheritsTrial reports whether order is a move for a symptom, such as a hang, that this node must carry out as its target. That
-// move is finished even if the symptom has ended during the election, as it would have been in a cloud. Only a recorded move begins
-// a hold-down. Without one, each further hang would cost two elections, during which no machine has a layer2 address.
+// inheritsTrial reports whether order is a move for a symptom, such as a hang, that this node must carry out as its
+// target. That move is finished even if the symptom has ended during the election, as it would have been in a cloud.
+// Only a recorded move begins a hold-down. Without one, each further hang would cost two elections, during which no
+// machine has a layer2 address.
 func (l *loop) inheritsTrial(order fsm.Order) bool {
 	return l.cfg.Local && order.To == l.cfg.Member.ID && order.Failure != fsm.Failure{}
 }
 
-// addProbeAnswer updates candidate with the member's answer to the last probe. A member that holds an address counts as reachable
-// until it has had time to answer a new leader, in this term and in the lost terms before it.
+// addProbeAnswer updates candidate with the member's answer to the last probe. A member that holds an address counts as
+// reachable until it has had time to answer a new leader, in this term and in the lost terms before it.
 //
-// With Config.Local, that time ends early if the holder does not take over. Its address then moves anyway, and the reason must be
-// that the holder does not answer. A refusal would count as a fault even if the daemon has merely stopped.
+// With Config.Local, that time ends early if the holder does not take over. Its address then moves anyway, and the
+// reason must be that the holder does not answer. A refusal would count as a fault even if the daemon has merely
+// stopped.
 func (l *loop) addProbeAnswer(candidate *placement.Candidate, holds bool, now time.Time) {
 	peer := l.lead.peers[candidate.Member.ID]
 	var answered time.Time
@@ -232,7 +244,8 @@ func (l *loop) addProbeAnswer(candidate *placement.Candidate, holds bool, now ti
 		candidate.Member = peer.contact.Member
 		candidate.Report = &report
 		answered = peer.answeredAt
-		candidate.CaughtUp = peer.contact.LastIndex+maxLag >= peer.expectedIndex // Its answer cannot know of the entries since.
+		// Its answer cannot know of the entries since.
+		candidate.CaughtUp = peer.contact.LastIndex+maxLag >= peer.expectedIndex
 	} else if holds && !hasNotTakenOver {
 		answered = l.lead.waitsSince(candidate.Member.ID)
 	}

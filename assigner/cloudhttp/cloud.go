@@ -83,8 +83,9 @@ func New(options Options, kind clouds.Cloud) (*Cloud, error) {
 	reads := rate.NewLimiter(rate.Limit(kind.ReadsPerSecond), 10*kind.ReadsPerSecond)
 	transport := newTransport(options, kind, token, reads)
 	cloud := &Cloud{
-		Kind: kind, Log: options.Logger, API: api, Client: &http.Client{Transport: transport, CheckRedirect: refuseRedirect}, Transport: transport,
-		Token: token, Metadata: newMetadata(meta, options.Dial), Reads: reads,
+		Kind: kind, Log: options.Logger, API: api, Transport: transport,
+		Client: &http.Client{Transport: transport, CheckRedirect: refuseRedirect},
+		Token:  token, Metadata: newMetadata(meta, options.Dial), Reads: reads,
 	}
 	cloud.SetID(options.Instance)
 	return cloud, nil
@@ -94,8 +95,8 @@ func New(options Options, kind clouds.Cloud) (*Cloud, error) {
 // names, and 307 and 308 would send a POST again.
 func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// parseURL parses the URL that is configured for key. The path of the result ends in a slash, as godo requires. The error
-// does not contain a password.
+// parseURL parses the URL that is configured for key. The path of the result ends in a slash, as godo requires. The
+// error does not contain a password.
 func parseURL(key, configured string) (*url.URL, error) {
 	parsed, err := url.Parse(configured)
 	if err != nil || (parsed.Scheme != "http" && parsed.Scheme != "https") || parsed.Hostname() == "" ||
@@ -137,7 +138,8 @@ func (c *Cloud) Self(ctx context.Context) (string, error) {
 	id, err := c.Identify(ctx)
 	if err != nil {
 		kind := c.Kind
-		return "", assigner.Errorf(assigner.Own, "%s is auto, and %w: is this %s of %s? Otherwise set provider.%s.%[1]s",
+		return "", assigner.Errorf(assigner.Own,
+			"%s is auto, and %w: is this %s of %s? Otherwise set provider.%s.%[1]s",
 			kind.IDKey, err, kind.NounWithArticle(), kind.Title, kind.Name)
 	}
 	c.SetID(id)
@@ -159,9 +161,12 @@ func (c *Cloud) SetID(id string) {
 	}
 }
 
-// WriteClaim calls send, which makes the one request that moves ip to instance. send returns the ID of the resulting action, or ""
-// if there is nothing to wait for. check runs before each write to the connection.
-func (c *Cloud) WriteClaim(ctx context.Context, ip netip.Addr, instance string, check func() error, send func(context.Context) (action string, err error)) (string, error) {
+// WriteClaim calls send, which makes the one request that moves ip to instance. send returns the ID of the resulting
+// action, or "" if there is nothing to wait for. check runs before each write to the connection.
+func (c *Cloud) WriteClaim(
+	ctx context.Context, ip netip.Addr, instance string, check func() error,
+	send func(context.Context) (action string, err error),
+) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, network.CloudRequestTimeout)
 	defer cancel()
 	ctx, permit := withPermit(ctx, check)
@@ -173,8 +178,8 @@ func (c *Cloud) WriteClaim(ctx context.Context, ip netip.Addr, instance string, 
 	}
 	switch {
 	case refusal != nil && !written:
-		// Once bytes are written, the cloud may have the whole request: check also refuses the last words of TLS, when a
-		// connection is closed after its answer has not come.
+		// Once bytes are written, the cloud may have the whole request: check also refuses the last words of TLS, when
+		// a connection is closed after its answer has not come.
 		return "", &assigner.Error{Class: assigner.NoRight, Op: "write the request", Err: refusal}
 	case err != nil:
 		return "", err
@@ -196,9 +201,14 @@ type Action struct {
 	Reason  string // why the action has failed, if the cloud says so
 }
 
-// ActionRunning reports whether an action on ip may still run, as [assigner.Provider.Pending] does. get reads the action,
-// and returns nil if the state of the action is not known. The result is then whether holder shows ip as locked.
-func (c *Cloud) ActionRunning(ctx context.Context, ip netip.Addr, action string, get func(ctx context.Context, id int64) (*Action, error), holder func(context.Context, netip.Addr) (assigner.Holding, error)) (bool, error) {
+// ActionRunning reports whether an action on ip may still run, as [assigner.Provider.Pending] does. get reads the
+// action, and returns nil if the state of the action is not known. The result is then whether holder shows ip as
+// locked.
+func (c *Cloud) ActionRunning(
+	ctx context.Context, ip netip.Addr, action string,
+	get func(ctx context.Context, id int64) (*Action, error),
+	holder func(context.Context, netip.Addr) (assigner.Holding, error),
+) (bool, error) {
 	id, err := strconv.ParseInt(action, 10, 64)
 	if err != nil {
 		return false, fmt.Errorf("unknown action %q: %w", action, err)

@@ -57,8 +57,8 @@ func (p *permit) writeIfAllowed(conn *guardedConn, data []byte) (int, error) {
 	return conn.Conn.Write(data)
 }
 
-// expire ends the right to write, when the request is answered or has failed. No Write with this permit is running or will
-// succeed after expire has returned.
+// expire ends the right to write, when the request is answered or has failed. No Write with this permit is running or
+// will succeed after expire has returned.
 func (p *permit) expire(answered bool) {
 	p.answered.Store(answered)
 	if conn := p.armed.Load(); conn != nil && !answered {
@@ -69,15 +69,16 @@ func (p *permit) expire(answered bool) {
 	p.expired = true
 }
 
-// writeResult reports whether bytes of the request were written, and returns the error with which check refused a write.
+// writeResult reports whether bytes of the request were written, and returns the error with which check refused a
+// write.
 func (p *permit) writeResult() (written bool, refusal error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.used != nil, p.refused
 }
 
-// guardedConn is a connection to the API, below TLS. While it has a permit, each Write must pass the permit's check. It has
-// no permit during handshakes and reads. The type hides the ReadFrom of *net.TCPConn, which would bypass Write.
+// guardedConn is a connection to the API, below TLS. While it has a permit, each Write must pass the permit's check. It
+// has no permit during handshakes and reads. The type hides the ReadFrom of *net.TCPConn, which would bypass Write.
 type guardedConn struct {
 	net.Conn
 	permit atomic.Pointer[permit]
@@ -95,8 +96,9 @@ func (c *guardedConn) Write(data []byte) (int, error) {
 	return c.Conn.Write(data)
 }
 
-// Close closes the connection. If a write has no answer, Close also discards the bytes that the kernel has not sent yet.
-// After a network failure the kernel could otherwise deliver them minutes later, when the right to write has ended.
+// Close closes the connection. If a write has no answer, Close also discards the bytes that the kernel has not sent
+// yet. After a network failure the kernel could otherwise deliver them minutes later, when the right to write has
+// ended.
 func (c *guardedConn) Close() error {
 	if permit := c.permit.Load(); permit != nil && !permit.answered.Load() {
 		if tcp, ok := c.Conn.(*net.TCPConn); ok {
@@ -109,8 +111,8 @@ func (c *guardedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// armConn gives granted to the guardedConn below conn; granted is nil for a read. It returns that guardedConn. If there is none, it closes conn
-// and returns nil.
+// armConn gives granted to the guardedConn below conn; granted is nil for a read. It returns that guardedConn. If there
+// is none, it closes conn and returns nil.
 func armConn(conn net.Conn, granted *permit) *guardedConn {
 	for inner := conn; ; {
 		if guarded, ok := inner.(*guardedConn); ok {

@@ -9,8 +9,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// notifyRoles emits an event if the state of own, which is this node, has changed. If the addresses are spread, it emits an
-// event for each address whose state has changed.
+// notifyRoles emits an event if the state of own, which is this node, has changed. If the addresses are spread, it
+// emits an event for each address whose state has changed.
 func (c *Changes) notifyRoles(status view.Status, own view.Member) {
 	c.notifyRole(status, own, netip.Addr{}, !c.Spread)
 	if !c.Spread {
@@ -35,7 +35,8 @@ func (c *Changes) notifyRole(status view.Status, own view.Member, ip netip.Addr,
 // vrrpState returns the VRRP state of own, which is this node, and the reason for it. was is the previous state.
 func (c *Changes) vrrpState(status view.Status, own view.Member, was fsm.VRRP) (fsm.VRRP, string) {
 	switch {
-	case own.State == view.StateFault && was == "" && own.Report.Health != fsm.HealthFault && own.Report.ClaimFault == "":
+	case own.State == view.StateFault && was == "" &&
+		own.Report.Health != fsm.HealthFault && own.Report.ClaimFault == "":
 		return was, "" // the first checks are still running
 	case own.State == view.StateFault:
 		return fsm.VRRPFault, own.Reason
@@ -49,7 +50,8 @@ func (c *Changes) vrrpState(status view.Status, own view.Member, was fsm.VRRP) (
 		return fsm.VRRPMaster, "it has recovered"
 	case own.State == view.StateMaster:
 		return fsm.VRRPMaster, lastMoveReason(status.History, own.ID)
-	case was == fsm.VRRPMaster && (own.State == view.StateClaiming || (own.State == view.StateDrained && status.Holds(own))):
+	case was == fsm.VRRPMaster &&
+		(own.State == view.StateClaiming || (own.State == view.StateDrained && status.Holds(own))):
 		return was, "" // an address that was moved away comes back, and a drain may leave it here
 	case own.State == view.StateClaiming:
 		return fsm.VRRPBackup, cmp.Or(own.Reason, "the address is moving here")

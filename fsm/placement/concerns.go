@@ -8,8 +8,8 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// This file has the one list of what speaks against a standby. Everything that chooses, delays, refuses or advises a move reads
-// that list. DESIGN.md shows it as a table.
+// This file has the one list of what speaks against a standby. Everything that chooses, delays, refuses or advises a
+// move reads that list. DESIGN.md shows it as a table.
 
 // concernKind identifies a reason against giving an address to a standby.
 type concernKind int
@@ -18,18 +18,21 @@ type concernKind int
 const (
 	// cannotBeReached: clients could not reach the address on the standby, or an address that moves with it.
 	cannotBeReached concernKind = iota
-	// refusedByCloud: the cloud has recently refused to assign the address to the standby. With View.Local, it may also mean that the
-	// standby cannot be made the leader for now.
+	// refusedByCloud: the cloud has recently refused to assign the address to the standby. With View.Local, it may also
+	// mean that the standby cannot be made the leader for now.
 	refusedByCloud
 	// noNetwork: the standby's kernel lacks a link, a route or an IP address. Unlike a failing probe, that is certain.
 	noNetwork
-	// servesNothing: the standby's HAProxy is dead, has lost all its servers, or has none although the holder's has some.
+	// servesNothing: the standby's HAProxy is dead, has lost all its servers, or has none although the holder's has
+	// some.
 	servesNothing
 	// noServerYet: the standby checks its servers, and none has passed its latest check, as just after a start.
 	noServerYet
-	// onlyErrors: the standby's clients get only errors, or did when it last held an address, and it has not shown a recovery.
+	// onlyErrors: the standby's clients get only errors, or did when it last held an address, and it has not shown a
+	// recovery.
 	onlyErrors
-	// seemsUnreachable: there are signs that clients could not reach the standby, even if they are too weak for cannotBeReached.
+	// seemsUnreachable: there are signs that clients could not reach the standby, even if they are too weak for
+	// cannotBeReached.
 	seemsUnreachable
 	// findsNoBackend: the standby's HAProxy runs, but finds no backend for any request.
 	findsNoBackend
@@ -37,29 +40,35 @@ const (
 	recentlyUnanswered
 	// mostlyBroken: the backends and ports that are known to fail on the standby have most of the traffic.
 	mostlyBroken
-	// mostlyMissing: like mostlyBroken, but only if differences of configuration count, such as a backend in maintenance.
+	// mostlyMissing: like mostlyBroken, but only if differences of configuration count, such as a backend in
+	// maintenance.
 	mostlyMissing
 	// lacksListedPorts: the standby lacks a port that is in the holder's `ports` setting, and open there.
 	lacksListedPorts
 	// onceUnanswered: like recentlyUnanswered, but longer ago.
 	onceUnanswered
-	// lacksBackends: the standby could not serve some backends in use, or has not checked them yet. The holder may lack them too.
+	// lacksBackends: the standby could not serve some backends in use, or has not checked them yet. The holder may lack
+	// them too.
 	lacksBackends
 	// lacksHoldersBackends: some of those backends work on the holder, so a move would lose their clients.
 	lacksHoldersBackends
-	// lacksFurtherPorts: the standby lacks any other port at which a holder has served clients, and which another balancer has.
+	// lacksFurtherPorts: the standby lacks any other port at which a holder has served clients, and which another
+	// balancer has.
 	lacksFurtherPorts
 	// expiredCertificates: the standby serves more expired certificates than the member with the fewest.
 	expiredCertificates
 	// addressIsElsewhere: the cloud already has the address at a member that is neither the holder nor this standby.
 	addressIsElsewhere
-	// otherUnanswered: another address once left the standby because it did not answer there, and the standby holds none now.
+	// otherUnanswered: another address once left the standby because it did not answer there, and the standby holds
+	// none now.
 	otherUnanswered
-	// wasCutOff: unprovenReach applies, and the address's last move was a recent one away from the standby, which was cut off.
+	// wasCutOff: unprovenReach applies, and the address's last move was a recent one away from the standby, which was
+	// cut off.
 	wasCutOff
 	// losesProbes: the standby answers only some probes, or has only just begun to answer again.
 	losesProbes
-	// unprovenReach: it is too uncertain whether clients could reach the standby, for example because a probe no longer works.
+	// unprovenReach: it is too uncertain whether clients could reach the standby, for example because a probe no longer
+	// works.
 	unprovenReach
 	// damped: the standby's own faults have caused several failovers within fsm.FaultWindow.
 	damped
@@ -67,8 +76,8 @@ const (
 	holdsAddresses
 )
 
-// moveKind is a kind of move that a concern can prevent. A concern that prevents one kind also prevents the kinds before it. No
-// concern prevents a failover.
+// moveKind is a kind of move that a concern can prevent. A concern that prevents one kind also prevents the kinds
+// before it. No concern prevents a failover.
 type moveKind int
 
 const (
@@ -78,8 +87,8 @@ const (
 	plannedMove           // a drain, a leave, and any advice to transfer
 )
 
-// clientLoss says what clients would lose on a standby. It decides how long a rescue or the failover of a hang waits, and whom the
-// bridge avoids.
+// clientLoss says what clients would lose on a standby. It decides how long a rescue or the failover of a hang waits,
+// and whom the bridge avoids.
 type clientLoss int
 
 const (
@@ -127,7 +136,9 @@ func (p *placer) listNetworkConcerns(addr Address, standby Candidate) (all conce
 		all.add(concern{kind: cannotBeReached, prevents: plannedMove, loss: mayLoseAll, weight: int64(count), why: why})
 	}
 	if addr.Reach.Standings[standby.Member.ID].ByKernel {
-		all.add(concern{kind: noNetwork, prevents: plannedMove, loss: losesAll, why: p.describeUnreachable(addr, standby)})
+		all.add(concern{
+			kind: noNetwork, prevents: plannedMove, loss: losesAll, why: p.describeUnreachable(addr, standby),
+		})
 	}
 
 	// A floating IP can be probed only on its holder, so nothing can show that a standby has recovered from this fault.
@@ -135,7 +146,10 @@ func (p *placer) listNetworkConcerns(addr Address, standby Candidate) (all conce
 	wasSilent := standby.newReason(fsm.ReasonWasSilent)
 	switch {
 	case p.now.Sub(silentAt) < recentSymptomWindow:
-		all.add(concern{kind: recentlyUnanswered, prevents: plannedMove, loss: mayLoseSome, weight: silentAt.UnixMilli(), why: wasSilent})
+		all.add(concern{
+			kind: recentlyUnanswered, prevents: plannedMove, loss: mayLoseSome, weight: silentAt.UnixMilli(),
+			why: wasSilent,
+		})
 	case !silentAt.IsZero():
 		all.add(concern{kind: onceUnanswered, prevents: weightedMove, weight: silentAt.UnixMilli(), why: wasSilent})
 	case p.wasAnyUnansweredAt(standby) && p.countAddresses(standby, false) == 0:
@@ -144,7 +158,8 @@ func (p *placer) listNetworkConcerns(addr Address, standby Candidate) (all conce
 
 	mayNotBeReached := standby.newReason(fsm.ReasonMayNotBeReached)
 	if p.matchesReachability(addr, standby, func(each Standing) bool { return each.Inconclusive }) {
-		all.add(concern{kind: seemsUnreachable, loss: mayLoseAll, why: mayNotBeReached}) // All balancers may show the same signs.
+		// All balancers may show the same signs.
+		all.add(concern{kind: seemsUnreachable, loss: mayLoseAll, why: mayNotBeReached})
 	}
 	if p.matchesReachability(addr, standby, func(each Standing) bool { return each.LosesSome }) {
 		all.add(concern{kind: losesProbes, prevents: weightedMove, why: mayNotBeReached})
@@ -160,24 +175,36 @@ func (p *placer) listNetworkConcerns(addr Address, standby Candidate) (all conce
 
 // listBalancerConcerns returns the faults of the balancer on standby as a whole, and the ports that it lacks.
 func (p *placer) listBalancerConcerns(addr Address, holder, standby Candidate) (all concerns) {
-	atHolder, atStandby := cmp.Or(holder.reportedService(), &fsm.Service{}), cmp.Or(standby.reportedService(), &fsm.Service{})
+	atHolder := cmp.Or(holder.reportedService(), &fsm.Service{})
+	atStandby := cmp.Or(standby.reportedService(), &fsm.Service{})
 	prevents := plannedMove.onlyIf(!atHolder.Dead)
 	switch {
 	case atStandby.Dead, atStandby.Empty && !atHolder.Empty: // A site that only redirects has no servers anywhere.
 		weight := int64(boolToInt(atStandby.Dead))
-		all.add(concern{kind: servesNothing, prevents: prevents, loss: losesAll, weight: weight, why: standby.describeLack(anyRequest)})
-	case standby.isStopped(): // Only clients could show that its rules have been corrected since, so a rescue may try it.
-		all.add(concern{kind: findsNoBackend, prevents: prevents, loss: losesSome, why: standby.describeLack(anyRequest)})
+		all.add(concern{
+			kind: servesNothing, prevents: prevents, loss: losesAll, weight: weight,
+			why: standby.describeLack(anyRequest),
+		})
+	case standby.isStopped():
+		// Only clients could show that its rules have been corrected since, so a rescue may try it.
+		all.add(concern{
+			kind: findsNoBackend, prevents: prevents, loss: losesSome, why: standby.describeLack(anyRequest),
+		})
 	case standby.hasLostAllServers():
 		why := fsm.Reason{Code: fsm.ReasonNoServer, Member: standby.displayName(), CheckCause: fsm.CauseNoBackends}
 		all.add(concern{kind: servesNothing, prevents: prevents, loss: losesAll, why: why})
 	}
 	if standby.Report.HasNoServer() {
 		why := standby.newReason(fsm.ReasonNoServer)
-		all.add(concern{kind: noServerYet, prevents: weightedMove, loss: losesAll, why: why, awaitsChecks: !holder.Report.HasNoServer()})
+		all.add(concern{
+			kind: noServerYet, prevents: weightedMove, loss: losesAll, why: why,
+			awaitsChecks: !holder.Report.HasNoServer(),
+		})
 	}
 	if p.servesOnlyErrors(standby) {
-		all.add(concern{kind: onlyErrors, prevents: prevents, loss: mayLoseAll, why: standby.describeLack(fsm.HomePage)})
+		all.add(concern{
+			kind: onlyErrors, prevents: prevents, loss: mayLoseAll, why: standby.describeLack(fsm.HomePage),
+		})
 	}
 	if count := standby.extraExpiredCertificates; count > 0 {
 		isWorse := count > holder.extraExpiredCertificates && p.servesSomeClients(addr, holder)
@@ -190,8 +217,8 @@ func (p *placer) listBalancerConcerns(addr Address, holder, standby Candidate) (
 	listed, further := splitMissingPorts(holder, standby)
 	if len(listed) > 0 {
 		all.add(concern{
-			kind: lacksListedPorts, prevents: weightedMove.onlyIf(!atHolder.Dead), loss: losesSome, weight: int64(len(listed)),
-			why: standby.describeLack(fsm.ListBackends(listed)),
+			kind: lacksListedPorts, prevents: weightedMove.onlyIf(!atHolder.Dead), loss: losesSome,
+			weight: int64(len(listed)), why: standby.describeLack(fsm.ListBackends(listed)),
 		})
 	}
 	if len(further) > 0 { // A machine may have a further port on purpose.
@@ -201,8 +228,8 @@ func (p *placer) listBalancerConcerns(addr Address, holder, standby Candidate) (
 	return all
 }
 
-// listBackendConcerns returns the backends in use that standby could not serve. These concerns include the client ports that its
-// health check watches. A fault that the holder has too only orders the standbys.
+// listBackendConcerns returns the backends in use that standby could not serve. These concerns include the client ports
+// that its health check watches. A fault that the holder has too only orders the standbys.
 func (p *placer) listBackendConcerns(holder, standby Candidate) (all concerns) {
 	compared := p.compareService(holder, standby)
 	unserved := p.findUnserved(holder, standby)
@@ -213,7 +240,10 @@ func (p *placer) listBackendConcerns(holder, standby Candidate) (all concerns) {
 	prevents := weightedMove.onlyIf(isMostOf(compared.broken, compared.servedSize))
 	switch faults := standby.withoutDifferences(compared.broken); {
 	case isMostOf(faults, compared.servedSize) && !compared.isStandbyBetter():
-		all.add(concern{kind: mostlyBroken, prevents: plannedMove, loss: losesSome, why: standby.describeLack(standby.describeBackends(faults))})
+		all.add(concern{
+			kind: mostlyBroken, prevents: plannedMove, loss: losesSome,
+			why: standby.describeLack(standby.describeBackends(faults)),
+		})
 	case isMostOf(standby.withoutDifferences(unserved.broken), unserved.usedSize):
 		all.add(concern{kind: mostlyBroken, prevents: prevents, loss: losesSome, why: why})
 	case prevents != noMove, isMostOf(unserved.broken, unserved.usedSize):
@@ -231,7 +261,10 @@ func (p *placer) listBackendConcerns(holder, standby Candidate) (all concerns) {
 
 	if len(compared.missing) > 0 {
 		why := standby.describeLack(fsm.ListBackends(backendNames(compared.missing)))
-		all.add(concern{kind: lacksHoldersBackends, prevents: failback, why: why, awaitsChecks: 2*compared.uncheckedSize > compared.servedSize})
+		all.add(concern{
+			kind: lacksHoldersBackends, prevents: failback, why: why,
+			awaitsChecks: 2*compared.uncheckedSize > compared.servedSize,
+		})
 	}
 	return all
 }
@@ -243,7 +276,8 @@ func (p *placer) listCloudConcerns(addr Address, standby Candidate) (all concern
 		all.add(concern{kind: refusedByCloud, prevents: weightedMove, why: why, until: until})
 	}
 	if found, isFound := p.findMember(addr.FoundAt); isFound && addr.FoundAt != standby.Member.ID {
-		all.add(concern{kind: addressIsElsewhere, why: found.newReason(fsm.ReasonAlreadyHolds)}) // Staying there cuts no connection.
+		// Staying there cuts no connection.
+		all.add(concern{kind: addressIsElsewhere, why: found.newReason(fsm.ReasonAlreadyHolds)})
 	}
 	if standby.Damped() {
 		why := fsm.Reason{Code: fsm.ReasonDamped, Member: standby.displayName(), Flaps: len(standby.Faults)}
@@ -297,8 +331,8 @@ func (all concerns) worstLoss() (worst clientLoss) {
 	return worst
 }
 
-// compare returns a negative number if the standby with these concerns is a better target than the standby with other, and a
-// positive number if it is a worse one. The most important concern in which they differ decides.
+// compare returns a negative number if the standby with these concerns is a better target than the standby with other,
+// and a positive number if it is a worse one. The most important concern in which they differ decides.
 func (all concerns) compare(other concerns) int {
 	return slices.CompareFunc(all, other, compareConcerns)
 }
@@ -308,14 +342,17 @@ func compareConcerns(first, second concern) int {
 	return cmp.Or(cmp.Compare(second.kind, first.kind), cmp.Compare(first.weight, second.weight))
 }
 
-// costMoreThan reports whether clients would be served worse with these concerns than with other. Unlike compare, it ignores
-// whether the address could move.
+// costMoreThan reports whether clients would be served worse with these concerns than with other. Unlike compare, it
+// ignores whether the address could move.
 func (all concerns) costMoreThan(other concerns) bool {
 	costsNothing := func(item concern) bool { return item.loss == losesNothing }
-	return slices.DeleteFunc(slices.Clone(all), costsNothing).compare(slices.DeleteFunc(slices.Clone(other), costsNothing)) > 0
+	costly := slices.DeleteFunc(slices.Clone(all), costsNothing)
+	otherCostly := slices.DeleteFunc(slices.Clone(other), costsNothing)
+	return costly.compare(otherCostly) > 0
 }
 
-// explainLead returns why the standby with these concerns ranks before the standby with worse, or the zero Reason if they tie.
+// explainLead returns why the standby with these concerns ranks before the standby with worse, or the zero Reason if
+// they tie.
 func (all concerns) explainLead(worse concerns) fsm.Reason {
 	for i, item := range worse {
 		if i >= len(all) || compareConcerns(all[i], item) != 0 {

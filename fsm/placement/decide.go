@@ -7,11 +7,11 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// Decision is the result of Decide: where each floating IP belongs, how well its clients are served, and what the leader must add
-// to the Raft log.
+// Decision is the result of Decide: where each floating IP belongs, how well its clients are served, and what the
+// leader must add to the Raft log.
 type Decision struct {
-	// View is a copy of the input of Decide, with the fields that Decide computes filled in. The leader must pass View.Memory to
-	// the next call of Decide.
+	// View is a copy of the input of Decide, with the fields that Decide computes filled in. The leader must pass
+	// View.Memory to the next call of Decide.
 	View
 	// Placements contains the member chosen for each address, in the order of View.Addresses.
 	Placements []Placement
@@ -21,15 +21,16 @@ type Decision struct {
 	Successors []Candidate
 	// Successions says who could take over each address, and why, in the order of View.Addresses.
 	Successions []Succession
-	// Entries contains the commands that the leader must commit to the Raft log, so that the next leader knows what this leader
-	// has observed. It is empty on a member that does not lead.
+	// Entries contains the commands that the leader must commit to the Raft log, so that the next leader knows what
+	// this leader has observed. It is empty on a member that does not lead.
 	Entries []fsm.Command
 
 	now time.Time
 }
 
-// Decide returns which member should hold each floating IP at the time now, and how well the clients are served. It is a pure
-// function: it does not modify view, and the same arguments give the same result, whatever the order of view.Members.
+// Decide returns which member should hold each floating IP at the time now, and how well the clients are served. It is
+// a pure function: it does not modify view, and the same arguments give the same result, whatever the order of
+// view.Members.
 func Decide(view View, now time.Time) Decision {
 	view.Members = slices.Clone(view.Members)
 	view.exemptFromVote() // the members of a pair need no Raft vote
@@ -56,8 +57,8 @@ func Decide(view View, now time.Time) Decision {
 	return result
 }
 
-// First returns the Placement of the primary address, which is the first address in the configuration. It returns the zero
-// Placement if there are no addresses.
+// First returns the Placement of the primary address, which is the first address in the configuration. It returns the
+// zero Placement if there are no addresses.
 func (d Decision) First() Placement {
 	if len(d.Placements) == 0 {
 		return Placement{}
@@ -65,14 +66,15 @@ func (d Decision) First() Placement {
 	return d.Placements[0]
 }
 
-// Options returns the IDs of the members that would be acceptable holders of addr right now. These are all eligible members,
-// unless the holder fails its clients and a move is due: then only the standbys that would help are listed. The leader uses the
-// list to find out whether the cloud has refused to assign the address to every one of them.
+// Options returns the IDs of the members that would be acceptable holders of addr right now. These are all eligible
+// members, unless the holder fails its clients and a move is due: then only the standbys that would help are listed.
+// The leader uses the list to find out whether the cloud has refused to assign the address to every one of them.
 func (d Decision) Options(addr Address) []string {
 	return newPlacer(d.View, d.now).listAllowedMembers(addr)
 }
 
-// IsEligible reports whether the member with this ID may be given an address (see Eligible). It is false for an unknown ID.
+// IsEligible reports whether the member with this ID may be given an address (see Eligible). It is false for an unknown
+// ID.
 func (d Decision) IsEligible(id string) bool {
 	candidate, _ := d.findMember(id)
 	return isEligible(candidate)

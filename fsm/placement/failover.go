@@ -9,27 +9,30 @@ import (
 )
 
 const (
-	// firstChecksTimeout is how long a new leader waits for members whose first health checks are still running. Without the
-	// wait, a starting cluster would give the address to the first healthy member, and then move it to the preferred member.
+	// firstChecksTimeout is how long a new leader waits for members whose first health checks are still running.
+	// Without the wait, a starting cluster would give the address to the first healthy member, and then move it to the
+	// preferred member.
 	firstChecksTimeout = time.Second
-	// stopDelay is how long the address stays on a holder whose daemon is shutting down. The operator may be stopping all
-	// members, and a move would then be pointless. The holder's balancer keeps serving until the daemon has exited.
+	// stopDelay is how long the address stays on a holder whose daemon is shutting down. The operator may be stopping
+	// all members, and a move would then be pointless. The holder's balancer keeps serving until the daemon has exited.
 	stopDelay = 500 * time.Millisecond
-	// diskGrace is how long the address stays on a holder whose disk fails, from when that fault has been committed. If all disks
-	// stall together, the commit ends with the stall, and the holder needs a moment to find out that its own disk works again.
+	// diskGrace is how long the address stays on a holder whose disk fails, from when that fault has been committed. If
+	// all disks stall together, the commit ends with the stall, and the holder needs a moment to find out that its own
+	// disk works again.
 	diskGrace = 2 * time.Second
-	// recoveryTimeout is how long a failover waits for the holder to recover if every standby that could take over is damped,
-	// that is, has itself failed repeatedly in the last minutes.
+	// recoveryTimeout is how long a failover waits for the holder to recover if every standby that could take over is
+	// damped, that is, has itself failed repeatedly in the last minutes.
 	recoveryTimeout = 5 * time.Second
-	// maxFlaps and flapWindow limit the rate of repeated failovers (Address.Flaps). After maxFlaps of them within flapWindow, a
-	// holder with a failed health check keeps the address until the oldest of these moves is older than flapWindow.
+	// maxFlaps and flapWindow limit the rate of repeated failovers (Address.Flaps). After maxFlaps of them within
+	// flapWindow, a holder with a failed health check keeps the address until the oldest of these moves is older than
+	// flapWindow.
 	maxFlaps   = 7
 	flapWindow = 90 * time.Second
 )
 
-// replaceHolder decides the failover of addr, whose holder cannot keep it for the reason why. The address goes to the best
-// eligible member, unless a grace period or another wait applies. If no member is eligible, the address stays, because even a
-// failing balancer may serve some requests.
+// replaceHolder decides the failover of addr, whose holder cannot keep it for the reason why. The address goes to the
+// best eligible member, unless a grace period or another wait applies. If no member is eligible, the address stays,
+// because even a failing balancer may serve some requests.
 func (p *placer) replaceHolder(addr Address, holder Candidate, why fsm.Reason) Placement {
 	stay := Placement{IP: addr.IP, Member: addr.Holder, Leave: true}
 	graceCode, delay := gracePeriod(holder, why.Code)
@@ -45,9 +48,9 @@ func (p *placer) replaceHolder(addr Address, holder Candidate, why fsm.Reason) P
 		return stay
 	}
 	if why.Code == fsm.ReasonUnreachable && p.IsPair() {
-		// In a two-node cluster (`pair: true`) only the standby votes, so it has a quorum even if it is the member that is
-		// isolated. It therefore takes over from a silent holder only if requests that it sends to the client ports of both
-		// machines show that it serves better, or if the address has already left the holder.
+		// In a two-node cluster (`pair: true`) only the standby votes, so it has a quorum even if it is the member that
+		// is isolated. It therefore takes over from a silent holder only if requests that it sends to the client ports
+		// of both machines show that it serves better, or if the address has already left the holder.
 		if !holder.Comparison.MoveHelps() && !addr.Away {
 			stay.Reason = fsm.Reason{Code: fsm.ReasonMayServe, Holder: why.Member}
 			return stay
@@ -75,8 +78,8 @@ func (p *placer) replaceHolder(addr Address, holder Candidate, why fsm.Reason) P
 	best := p.chooseReplacement(holder, targets)
 	deadline := recoveryDeadline(addr, holder, targets)
 	if why.Code == fsm.ReasonFault && deadline.After(p.now) {
-		// Several balancers have failed in a row. The cause, such as a request that crashes HAProxy, would probably hit the next
-		// holder too, so give this holder time to recover.
+		// Several balancers have failed in a row. The cause, such as a request that crashes HAProxy, would probably hit
+		// the next holder too, so give this holder time to recover.
 		stay.Reason = fsm.Reason{Code: fsm.ReasonWaiting, Holder: why.Member, Flaps: len(addr.Flaps)}
 		stay.Until = deadline
 		stay.Next = deadline
@@ -88,15 +91,15 @@ func (p *placer) replaceHolder(addr Address, holder Candidate, why fsm.Reason) P
 	move.Holder = why.Member
 	move.Member = best.displayName()
 	if why.Code == fsm.ReasonFault && holder.Report.OnlyHangs() {
-		// The holder's HAProxy may hang from an overload, which would move with the clients. Record the hang as the cause of the
-		// move, so that the next failover is held down if the new holder hangs too.
+		// The holder's HAProxy may hang from an overload, which would move with the clients. Record the hang as the
+		// cause of the move, so that the next failover is held down if the new holder hangs too.
 		move.Failure.Symptom = fsm.SymptomHang
 	}
 	return Placement{IP: addr.IP, Member: best.Member.ID, Reason: move}
 }
 
-// allowsGrace reports whether the failover of the address may be postponed for a grace period. code is the kind of grace period,
-// such as a restart of the holder's daemon.
+// allowsGrace reports whether the failover of the address may be postponed for a grace period. code is the kind of
+// grace period, such as a restart of the holder's daemon.
 func (a Address) allowsGrace(code fsm.Code) bool {
 	switch {
 	case a.Away:
@@ -104,30 +107,32 @@ func (a Address) allowsGrace(code fsm.Code) bool {
 	case a.Reach.CutOff != "" || a.Reach.Suspected != "":
 		return false // Clients may be unable to reach the holder, so delaying the failover could prolong an outage.
 	case code == fsm.ReasonRestarting:
-		// Wait for the holder's daemon to restart only if no move has been started. If a previous leader started a move, that
-		// leader saw a real fault on the holder.
+		// Wait for the holder's daemon to restart only if no move has been started. If a previous leader started a
+		// move, that leader saw a real fault on the holder.
 		return a.Ordered == ""
 	}
 	return true
 }
 
-// chooseReplacement picks the new holder of an address from targets, the eligible standbys sorted best first. That is normally the
-// first standby. But if the cloud refuses to assign the address to it, and the holder has been ineligible for lastResortHoldDown,
-// the choice is the next standby that the cloud has not refused and that might serve clients.
+// chooseReplacement picks the new holder of an address from targets, the eligible standbys sorted best first. That is
+// normally the first standby. But if the cloud refuses to assign the address to it, and the holder has been ineligible
+// for lastResortHoldDown, the choice is the next standby that the cloud has not refused and that might serve clients.
 func (p *placer) chooseReplacement(holder Candidate, targets []rankedTarget) rankedTarget {
 	fallback := slices.IndexFunc(targets, func(target rankedTarget) bool {
 		return !target.concerns.has(refusedByCloud) && target.concerns.worstLoss() < losesAll
 	})
-	if fallback > 0 && targets[0].concerns.has(refusedByCloud) && p.now.Sub(holder.eligibilitySince) >= lastResortHoldDown {
+	if fallback > 0 && targets[0].concerns.has(refusedByCloud) &&
+		p.now.Sub(holder.eligibilitySince) >= lastResortHoldDown {
 		return targets[fallback]
 	}
 	return targets[0]
 }
 
-// gracePeriod returns the kind and the length of the grace period for a holder that is ineligible for the reason why. A failover
-// is postponed while the holder's clients are still served, or soon will be again: while its buoy daemon stops or restarts, while
-// `buoy bridge` relays its clients to another balancer, and while systemd restarts HAProxy. Each lasts a few
-// seconds by default. Otherwise the length is 0, as for a HAProxy that stays dead on a machine without the bridge.
+// gracePeriod returns the kind and the length of the grace period for a holder that is ineligible for the reason why. A
+// failover is postponed while the holder's clients are still served, or soon will be again: while its buoy daemon stops
+// or restarts, while `buoy bridge` relays its clients to another balancer, and while systemd restarts HAProxy. Each
+// lasts a few seconds by default. Otherwise the length is 0, as for a HAProxy that stays dead on a machine without the
+// bridge.
 func gracePeriod(holder Candidate, why fsm.Code) (fsm.Code, time.Duration) {
 	report := holder.Report
 	switch why {
@@ -151,9 +156,10 @@ func gracePeriod(holder Candidate, why fsm.Code) (fsm.Code, time.Duration) {
 	return "", 0
 }
 
-// findStartingMember returns a member that a new leader should wait for before a failover, because the member's first health
-// checks are still running and it may turn out to be the best holder. Such a member is the holder itself, or has a higher
-// priority than all targets, the standbys that are already eligible. It finds none once firstChecksTimeout has passed.
+// findStartingMember returns a member that a new leader should wait for before a failover, because the member's first
+// health checks are still running and it may turn out to be the best holder. Such a member is the holder itself, or has
+// a higher priority than all targets, the standbys that are already eligible. It finds none once firstChecksTimeout has
+// passed.
 func (p *placer) findStartingMember(holder Candidate, targets []rankedTarget) (Candidate, bool) {
 	if !p.Since.Add(firstChecksTimeout).After(p.now) {
 		return Candidate{}, false
@@ -168,8 +174,8 @@ func (p *placer) findStartingMember(holder Candidate, targets []rankedTarget) (C
 	return Candidate{}, false
 }
 
-// assumeHealthy returns the member as it would be if its first health checks passed. isStarting says that they are still running,
-// and that the member would then be eligible.
+// assumeHealthy returns the member as it would be if its first health checks passed. isStarting says that they are
+// still running, and that the member would then be eligible.
 func (c Candidate) assumeHealthy() (_ Candidate, isStarting bool) {
 	if c.Report != nil && c.Report.Health != fsm.HealthUnknown {
 		return c, false
@@ -181,19 +187,21 @@ func (c Candidate) assumeHealthy() (_ Candidate, isStarting bool) {
 	return c, isEligible(c)
 }
 
-// recoveryDeadline returns the time until which a failover waits for the failed holder to recover. It waits if all targets, the
-// standbys that could take over, are damped, or if addr has moved too often recently. Otherwise the result is zero or in the
-// past.
+// recoveryDeadline returns the time until which a failover waits for the failed holder to recover. It waits if all
+// targets, the standbys that could take over, are damped, or if addr has moved too often recently. Otherwise the result
+// is zero or in the past.
 func recoveryDeadline(addr Address, holder Candidate, targets []rankedTarget) time.Time {
-	areAllDamped := !slices.ContainsFunc(targets, func(target rankedTarget) bool { return !target.concerns.has(damped) })
+	areAllDamped := !slices.ContainsFunc(targets, func(target rankedTarget) bool {
+		return !target.concerns.has(damped)
+	})
 	if until := holder.eligibilitySince.Add(recoveryTimeout); areAllDamped && until.After(flapDeadline(addr)) {
 		return until
 	}
 	return flapDeadline(addr)
 }
 
-// flapDeadline returns when addr may fail over again under the limit of maxFlaps repeated failovers per flapWindow. The result is
-// zero or in the past if the limit has not been reached.
+// flapDeadline returns when addr may fail over again under the limit of maxFlaps repeated failovers per flapWindow. The
+// result is zero or in the past if the limit has not been reached.
 func flapDeadline(addr Address) time.Time {
 	if index := len(addr.Flaps) - maxFlaps; index >= 0 {
 		return addr.Flaps[index].Add(flapWindow)

@@ -7,9 +7,10 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// Leaders returns the members that could be the Raft leader, best first. holder is the ID of the member that should hold the
-// primary address. Balancers come before witnesses, and members that can write to the cloud before members that cannot. Remaining
-// ties are broken in favor of holder, then of eligible members, then of members that are not damped, and last by priority.
+// Leaders returns the members that could be the Raft leader, best first. holder is the ID of the member that should
+// hold the primary address. Balancers come before witnesses, and members that can write to the cloud before members
+// that cannot. Remaining ties are broken in favor of holder, then of eligible members, then of members that are not
+// damped, and last by priority.
 func Leaders(members []Candidate, holder string) []Candidate {
 	canLead := slices.DeleteFunc(slices.Clone(members), func(candidate Candidate) bool { return !candidate.canLead() })
 	slices.SortFunc(canLead, func(first, second Candidate) int {

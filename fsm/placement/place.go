@@ -8,8 +8,8 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// place returns the Placement of each floating IP, in the order of the addresses. It works on a copy of given, so the addresses
-// in given keep their current holders.
+// place returns the Placement of each floating IP, in the order of the addresses. It works on a copy of given, so the
+// addresses in given keep their current holders.
 func place(given *placer) []Placement {
 	working := new(*given)
 	working.Addresses = slices.Clone(working.original)
@@ -25,14 +25,16 @@ func place(given *placer) []Placement {
 	return placements
 }
 
-// placer is the working state of one call of Decide. It embeds a View whose members are sorted by priority, best first. While
-// place runs, it updates the holders in Addresses, so that each decision takes the earlier decisions into account.
+// placer is the working state of one call of Decide. It embeds a View whose members are sorted by priority, best first.
+// While place runs, it updates the holders in Addresses, so that each decision takes the earlier decisions into
+// account.
 type placer struct {
 	View
 	now time.Time
 	// original contains the addresses with their current holders, before place has reassigned any of them.
 	original []Address
-	// These maps cache the results of backendsInUse, compareService and findUnserved, which are the same for all addresses.
+	// These maps cache the results of backendsInUse, compareService and findUnserved, which are the same for all
+	// addresses.
 	usedBackends  map[servicePair][]fsm.Backend
 	comparisons   map[servicePair]serviceComparison
 	unservedSizes map[servicePair]unservedBackends
@@ -51,10 +53,10 @@ func newPlacer(view View, now time.Time) *placer {
 	}
 }
 
-// placementOrder returns the indexes of the addresses in the order in which their holders are chosen. Without `spread`, that is
-// the order of the configuration. With `spread`, addresses that have no eligible holder come first. The addresses of the holder
-// with the most addresses follow, and among equally loaded holders those of the lowest priority. The addresses of one holder are
-// in reverse order of the configuration.
+// placementOrder returns the indexes of the addresses in the order in which their holders are chosen. Without `spread`,
+// that is the order of the configuration. With `spread`, addresses that have no eligible holder come first. The
+// addresses of the holder with the most addresses follow, and among equally loaded holders those of the lowest
+// priority. The addresses of one holder are in reverse order of the configuration.
 func (p *placer) placementOrder() []int {
 	var unheld, held []int
 	for index, addr := range p.Addresses {
@@ -68,18 +70,23 @@ func (p *placer) placementOrder() []int {
 	slices.SortFunc(held, func(firstIndex, secondIndex int) int {
 		first, _ := p.findMember(p.Addresses[firstIndex].Holder)
 		second, _ := p.findMember(p.Addresses[secondIndex].Holder)
-		return cmp.Or(p.countAddresses(second, true)-p.countAddresses(first, true), compareBestFirst(second, first), secondIndex-firstIndex)
+		return cmp.Or(
+			p.countAddresses(second, true)-p.countAddresses(first, true),
+			compareBestFirst(second, first),
+			secondIndex-firstIndex,
+		)
 	})
 	return append(unheld, held...)
 }
 
-// placeSecondary places addr, a floating IP other than the first, on the same member as the first (primary) floating IP. primary
-// is the current state of that first IP, and primaryPlacement its new place. If that member cannot take addr, addr is placed
-// independently.
+// placeSecondary places addr, a floating IP other than the first, on the same member as the first (primary) floating
+// IP. primary is the current state of that first IP, and primaryPlacement its new place. If that member cannot take
+// addr, addr is placed independently.
 func (p *placer) placeSecondary(addr, primary Address, primaryPlacement Placement) Placement {
 	target, _ := p.findMember(primaryPlacement.Member)
 	if primaryPlacement.Leave || !isEligible(target) {
-		return p.placeAddress(addr) // The primary address is merely left where it is, so there is no chosen member to join.
+		// The primary address is merely left where it is, so there is no chosen member to join.
+		return p.placeAddress(addr)
 	}
 	if addr.isRefused(target) || p.isFull(addr, target) {
 		return p.placeAddress(addr) // The cloud would not assign this address to that member.
@@ -96,38 +103,41 @@ func (p *placer) placeSecondary(addr, primary Address, primaryPlacement Placemen
 		placement.Reason = fsm.Reason{Code: fsm.ReasonHolding, Member: holder.displayName()}
 	case addr.Holder == target.Member.ID:
 		if moving && !addr.Moving {
-			placement.Reason.Code = fsm.ReasonHolding // This address has arrived while the primary address is still moving.
+			// This address has arrived while the primary address is still moving.
+			placement.Reason.Code = fsm.ReasonHolding
 		}
 	case moving || primaryPlacement.Reason.Code == fsm.ReasonHolding:
-		// This address moves only to join the primary address. Give that as the reason, because the reason copied from the
-		// primary address, "holding" or "moving", would not explain the move.
+		// This address moves only to join the primary address. Give that as the reason, because the reason copied from
+		// the primary address, "holding" or "moving", would not explain the move.
 		placement.Reason = fsm.Reason{Code: fsm.ReasonFollows, Member: target.displayName(), IP: primaryPlacement.IP}
 	}
 	return placement
 }
 
-// staysBehind reports whether this secondary address should stay on its current holder for now, instead of joining the primary
-// address on the member named in primaryPlacement.
+// staysBehind reports whether this secondary address should stay on its current holder for now, instead of joining the
+// primary address on the member named in primaryPlacement.
 func (a Address) staysBehind(primary Address, primaryPlacement Placement) bool {
 	isPrimaryThere := primary.Holder == primaryPlacement.Member
 	hasPrimaryArrived := isPrimaryThere && !primary.Moving
 	primaryMayBeRefused := len(primary.Refused) > 0 && !hasPrimaryArrived
 	switch {
 	case primaryMayBeRefused && !a.isRefusedForHolder():
-		// The cloud has refused to assign the primary address to some member, perhaps because a machine can have only one
-		// floating IP. Wait until the primary address has arrived on its new holder, so that this address does not take its slot
-		// there.
+		// The cloud has refused to assign the primary address to some member, perhaps because a machine can have only
+		// one floating IP. Wait until the primary address has arrived on its new holder, so that this address does not
+		// take its slot there.
 		return true
 	case a.Holder == primaryPlacement.Member:
 		return false // This address is already on the member where the primary address belongs.
 	case primaryPlacement.Reason.Code.IsReachabilityFault():
-		// The primary address may be about to move because clients cannot reach this address on their common holder. If this
-		// address moved first, the primary address would no longer have a reason to move, and the two would be split.
+		// The primary address may be about to move because clients cannot reach this address on their common holder. If
+		// this address moved first, the primary address would no longer have a reason to move, and the two would be
+		// split.
 		return true
 	case !isPrimaryThere || primaryPlacement.Reason.Code == fsm.ReasonMoving:
 		return false // The primary address is moving for some other reason, so both move together.
 	}
-	// The primary address stays where it is. Do not join it if clients are known to be unable to reach this address there.
+	// The primary address stays where it is. Do not join it if clients are known to be unable to reach this address
+	// there.
 	return a.Reach.Standings[primaryPlacement.Member].Unreachable != ""
 }
 
@@ -138,12 +148,13 @@ func (p *placer) placeAddress(addr Address) Placement {
 	if !known {
 		why = fsm.Reason{Code: fsm.ReasonNoHolder}
 	} else if mayKeep && addr.isRefusedForHolder() && p.hasOtherEligible(holder) {
-		// The address is no longer assigned to its holder, and the cloud refuses to assign it back, so fail over. If the holder
-		// were the only eligible member, the leader would keep asking the cloud instead.
+		// The address is no longer assigned to its holder, and the cloud refuses to assign it back, so fail over. If
+		// the holder were the only eligible member, the leader would keep asking the cloud instead.
 		mayKeep = false
 		why = fsm.Reason{Code: fsm.ReasonRefused, Member: holder.displayName(), IP: addr.IP}
 	}
-	stay := Placement{IP: addr.IP, Member: addr.Holder, Reason: fsm.Reason{Code: fsm.ReasonHolding, Member: holder.displayName()}}
+	holding := fsm.Reason{Code: fsm.ReasonHolding, Member: holder.displayName()}
+	stay := Placement{IP: addr.IP, Member: addr.Holder, Reason: holding}
 	switch {
 	case p.Paused:
 		stay.Leave = !addr.needsClaimToStay(holder)
@@ -164,9 +175,9 @@ func (p *placer) placeAddress(addr Address) Placement {
 	return p.considerStandbys(addr, holder, stay)
 }
 
-// considerStandbys decides whether a standby takes addr from a holder that is still eligible to hold it. The address goes to the
-// first standby that has a reason to take over and no delay left to wait for. If there is none, the result is stay, the Placement
-// that keeps the holder, amended with the reason why a takeover is waiting or blocked.
+// considerStandbys decides whether a standby takes addr from a holder that is still eligible to hold it. The address
+// goes to the first standby that has a reason to take over and no delay left to wait for. If there is none, the result
+// is stay, the Placement that keeps the holder, amended with the reason why a takeover is waiting or blocked.
 func (p *placer) considerStandbys(addr Address, holder Candidate, stay Placement) Placement {
 	var pending *takeover // the delayed or blocked takeover whose reason the status will show
 	for _, standby := range p.orderStandbys(addr) {
@@ -206,15 +217,16 @@ func (p *placer) hasOtherEligible(holder Candidate) bool {
 	})
 }
 
-// needsClaimToStay reports whether holder is to claim a vacant address again, during a pause or while no member is eligible. Its
-// health does not matter, because a cloud would keep the address there too. But it must be able to lead and to claim, and must not
-// be drained.
+// needsClaimToStay reports whether holder is to claim a vacant address again, during a pause or while no member is
+// eligible. Its health does not matter, because a cloud would keep the address there too. But it must be able to lead
+// and to claim, and must not be drained.
 func (a Address) needsClaimToStay(holder Candidate) bool {
 	_, isRefused := a.Refused[holder.Member.ID]
 	return a.Vacant && holder.canLead() && holder.canWrite() && !holder.Drained && !isRefused
 }
 
-// isRefusedForHolder reports whether the cloud no longer has the address assigned to its holder, and refuses to assign it back.
+// isRefusedForHolder reports whether the cloud no longer has the address assigned to its holder, and refuses to assign
+// it back.
 func (a Address) isRefusedForHolder() bool {
 	_, refused := a.Refused[a.Holder]
 	return a.Away && refused

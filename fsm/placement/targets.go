@@ -8,8 +8,8 @@ type rankedTarget struct {
 	concerns concerns
 }
 
-// rankTargets returns the members to which addr could move, best first: all eligible members, other than its holder, that have
-// room for another address.
+// rankTargets returns the members to which addr could move, best first: all eligible members, other than its holder,
+// that have room for another address.
 func (p *placer) rankTargets(addr Address) []rankedTarget {
 	return p.rankMembers(addr, func(candidate Candidate) bool { return p.isTarget(addr, candidate) })
 }
@@ -27,13 +27,15 @@ func (p *placer) rankMembers(addr Address, include func(Candidate) bool) []ranke
 		}
 	}
 	// The members are already sorted by priority, and the stable sort keeps that order among equally good targets.
-	slices.SortStableFunc(targets, func(first, second rankedTarget) int { return first.concerns.compare(second.concerns) }) //lab:sort-targets
+	slices.SortStableFunc(targets, func(first, second rankedTarget) int { //lab:sort-targets
+		return first.concerns.compare(second.concerns)
+	})
 	return targets
 }
 
-// outranksHolder reports whether standby has a better claim to an address than its holder. Normally that takes a strictly higher
-// effective priority. With `spread`, balance comes first: the standby wins if it has at least two addresses fewer than the
-// holder, and the priority decides only if it has exactly one fewer.
+// outranksHolder reports whether standby has a better claim to an address than its holder. Normally that takes a
+// strictly higher effective priority. With `spread`, balance comes first: the standby wins if it has at least two
+// addresses fewer than the holder, and the priority decides only if it has exactly one fewer.
 func (p *placer) outranksHolder(standby, holder Candidate) bool {
 	if p.Spread {
 		atStandby := p.countAddresses(standby, true) + 1
@@ -45,9 +47,9 @@ func (p *placer) outranksHolder(standby, holder Candidate) bool {
 	return standby.effectivePriority() > holder.effectivePriority()
 }
 
-// countAddresses returns how many addresses candidate holds. With includeMoving, addresses that are moving to or away from
-// candidate are included. Callers include them for a standby but not for a holder, so that a holder does not give up an address
-// before its other addresses have arrived.
+// countAddresses returns how many addresses candidate holds. With includeMoving, addresses that are moving to or away
+// from candidate are included. Callers include them for a standby but not for a holder, so that a holder does not give
+// up an address before its other addresses have arrived.
 func (p *placer) countAddresses(candidate Candidate, includeMoving bool) int {
 	count := 0
 	for i, addr := range p.Addresses {
@@ -59,17 +61,17 @@ func (p *placer) countAddresses(candidate Candidate, includeMoving bool) int {
 	return count
 }
 
-// isLeaving reports whether p.Addresses[i] is moving away from candidate, or has just been assigned to another member earlier in
-// this call of Decide.
+// isLeaving reports whether p.Addresses[i] is moving away from candidate, or has just been assigned to another member
+// earlier in this call of Decide.
 func (p *placer) isLeaving(i int, candidate Candidate) bool {
 	id := candidate.Member.ID
 	wasHere := p.Addresses[i].From == id || p.original[i].Holder == id
 	return wasHere && p.Addresses[i].Holder != id
 }
 
-// isFull reports whether candidate already has as many floating IPs of the family of addr as the cloud allows per machine.
-// Addresses that are leaving candidate are included, because the cloud may receive the request to add addr before it has removed
-// them.
+// isFull reports whether candidate already has as many floating IPs of the family of addr as the cloud allows per
+// machine. Addresses that are leaving candidate are included, because the cloud may receive the request to add addr
+// before it has removed them.
 func (p *placer) isFull(addr Address, candidate Candidate) bool {
 	count := 0
 	for i, other := range p.Addresses {
