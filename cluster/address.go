@@ -22,14 +22,14 @@ type address struct {
 	call                   *claimerCall     // the call of the Claimer that is under way; nil if there is none
 	due                    time.Time        // when to call the Claimer next, unless the address must move at once
 	verificationsSinceMove int              // how many of verifyDelaysAfterMove have been used
-	drift                  suspectedDrift
+	drift                  suspectedDrift   // what the hints suggest
 	// bridgedSince is since when the address stays at its holder because the bridge serves the clients; otherwise it is
 	// zero.
 	bridgedSince time.Time
-	external     externalChanges
-	probesLost   bool // placement.Reach.Unanswered at the last step: probes of the client path got no answer
-	mustVerify   bool // such probes were lost, and the cloud has not been asked since
-	hintsAgreed  bool // the hints have shown the address where the last move has brought it
+	external     externalChanges // counts how often something else has moved the address away
+	probesLost   bool            // placement.Reach.Unanswered at the last step: probes of the client path got no answer
+	mustVerify   bool            // such probes were lost, and the cloud has not been asked since
+	hintsAgreed  bool            // the hints have shown the address where the last move has brought it
 	// wasVacant says that the last verification has found assigner.Holding.Vacant, and that nothing has contradicted
 	// that since.
 	wasVacant bool
@@ -51,8 +51,9 @@ type address struct {
 // isConfirmed reports whether the address is where it belongs.
 func (a *address) isConfirmed() bool { return a.target != "" && a.member == a.target }
 
-// unansweredOrder returns the order for the address that the cloud may have carried out without an answer. An order
-// that was given up still counts for lateOrderWindow, as long as the address belongs at its holder.
+// unansweredOrder returns the open order for the address. The cloud has not accepted it, but may have carried it out
+// without an answer. An order that was given up still counts for lateOrderWindow, as long as the address belongs at its
+// holder.
 func (a *address) unansweredOrder(place placement.Placement, state fsm.State, now time.Time) fsm.Order {
 	order, isOpen := state.OpenOrder(place.IP)
 	if !isOpen && a.abandonedUntil.After(now) && place.Member == state.Claims[place.IP].Holder {

@@ -14,7 +14,7 @@ import (
 // in the background, and asks the fence before it writes.
 func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time.Time) {
 	addr := l.lead.addresses[place.IP]
-	order := l.addEarlierAttempts(l.orderFor(place, state, now))
+	order := l.addEarlierAttempts(l.orderFor(place, state, now)) // That only adds durations for the history.
 	memory := l.loadMemory(place.IP, state)
 	facts := claimFacts{
 		now: now, order: order, state: state, addr: *addr, memory: memory,
@@ -23,11 +23,12 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 	}
 	request := buildRequest(facts)
 
-	addr.drift.rescheduleIfDue(now)
+	addr.drift.rescheduleIfDue(now) // If the hints have asked for a verification, this claim makes it.
 	if facts.isKnownElsewhere() {
-		l.lead.orderedAt = now // A ticket follows at once, so updateLog holds other entries back.
+		l.lead.orderedAt = now // A move is about to take a ticket, so updateLog holds other entries back.
 	} else if !facts.isHeldByKeepalived() {
-		// The Claimer may find nothing to write, and then no ticket shows that this leader still has a majority.
+		// Only a commit shows that this leader still has a majority. A move and a takeover from keepalived commit a
+		// ticket, but any other claim will probably find nothing to write.
 		l.startBarrierIfStale()
 	}
 
@@ -85,10 +86,9 @@ type claimFacts struct {
 	self     fsm.Member
 	bootedAt time.Time // when this machine was started
 
-	// These fields are copies from the leaderState.
 	term      uint64
-	readyAt   time.Time
-	wroteLast bool
+	readyAt   time.Time // when this leader began to act
+	wroteLast bool      // the newest ticket in the log was this node's at that time
 }
 
 // buildRequest returns the Claimer's request for facts.order, without its two callbacks. It reads no clock, and changes
@@ -107,12 +107,14 @@ func buildRequest(facts claimFacts) assigner.Request {
 		AfterLoss: order.Silent && addr.failures == 0 && !addr.isConfirmed(),
 	}
 
-	// With a RecordedHolder, the Claimer writes without verifying first.
+	// A RecordedHolder other than the target lets the Claimer write without verifying first, unless its Memory objects.
 	switch {
 	case facts.isKnownElsewhere():
 		request.RecordedHolder = effectiveClaim(facts.state, order.IP).Instance // That saves a failover one round trip.
 	case facts.isHeldByKeepalived():
-		request.RecordedHolder = keepalivedName // keepalived is about to stop, so there is no time to verify.
+		// keepalived is about to stop, so there is no time to verify. This name is not an instance, and only has to
+		// differ from the target's.
+		request.RecordedHolder = keepalivedName
 	}
 
 	// A former leader may have sent the same order, at the latest when this leader became ready.
@@ -149,8 +151,8 @@ func (f claimFacts) isHeldByKeepalived() bool {
 // can have claimed it since, and that the machine has not been rebooted, which would take it off the interface.
 func (f claimFacts) isRecordedHere() bool {
 	logged, isLogged := f.state.Orders[f.order.IP]
-	isOrderOpen := isLogged && logged.Accepted.IsZero()
+	hasUnacceptedOrder := isLogged && logged.Accepted.IsZero()
 	record := effectiveClaim(f.state, f.order.IP)
 	namesSelf := record.Holder == f.self.ID && record.Instance == f.self.Instance
-	return namesSelf && f.wroteLast && !isOrderOpen && record.Since.After(f.bootedAt)
+	return namesSelf && f.wroteLast && !hasUnacceptedOrder && record.Since.After(f.bootedAt)
 }

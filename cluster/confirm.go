@@ -8,8 +8,8 @@ import (
 )
 
 // noteConfirmed notes that the address is at order.To. If that is news, it queues the entries that record the move and
-// the new holder, which updateLog commits. It runs after each claim or verification that has found the address there,
-// so usually nothing has moved.
+// the new holder, which updateLog commits. It also runs after the routine claims and verifications, so
+// usually nothing has moved.
 func (l *loop) noteConfirmed(addr *address, order fsm.Order, outcome assigner.Outcome) {
 	now := time.Now()
 	confirmedAt := fsm.Earliest(outcome.Confirmed, now) // That is now if the provider cannot tell the holder.
@@ -23,7 +23,9 @@ func (l *loop) noteConfirmed(addr *address, order fsm.Order, outcome assigner.Ou
 	}
 	order.Accepted = fsm.Earliest(outcome.Accepted, order.Accepted, confirmedAt)
 	if outcome.Moved {
-		l.selfTest.timesBlamed = 0 // This node has shown that it can write to the cloud.
+		// This node can write after all. If it takes the blame for a refusal again, its next self-test need not wait
+		// longer than the first.
+		l.selfTest.timesBlamed = 0
 	}
 
 	// The move is logged before the new holder, so that a member that becomes MASTER knows why.

@@ -27,7 +27,8 @@ type claimFence struct {
 }
 
 // takeTicket is the assigner.Fence of the claim: the Claimer calls it just before it writes, and not at all if there is
-// nothing to write. fromInstance has the address, if the provider names an instance.
+// nothing to write. fromInstance has the address according to the Claimer's verification or, without one, according to
+// the request. It is "" if no instance is known.
 //
 // takeTicket polls the target while it commits a ticket, and then lets the loop decide whether the address still
 // belongs there. It returns the ticket's check, which the provider calls inside the write, and done, which releases the
@@ -46,7 +47,9 @@ func (f *claimFence) takeTicket(
 	answers := make(chan targetAnswer, 1)
 	go func() { answers <- node.probeTarget(ctx, targetID) }() // It ends after targetTimeout at the latest.
 
-	node.explainOrigin(&f.order, fromInstance, f.lead.term) // It may change the order's From, Code and Reason.
+	// Only now is it known where the address is. If it has merely lapsed with a term, the order is no longer a
+	// fsm.MoveDrift after this call, so that revalidateOrder counts no drift.
+	node.explainOrigin(&f.order, fromInstance, f.lead.term)
 	f.order.Requests++
 	order := f.order // The ticket and the loop get a copy, because they run in other goroutines.
 	var toLog *fsm.Order
@@ -93,7 +96,7 @@ func (n *Node) probeTarget(ctx context.Context, id string) targetAnswer {
 }
 
 // revalidateOrder records the target's answer to the poll, and returns an error if order must no longer be sent.
-// fromInstance has the address, if the provider names an instance.
+// fromInstance is the same as in takeTicket.
 func (l *loop) revalidateOrder(lead *leaderState, order fsm.Order, fromInstance string, target targetAnswer) error {
 	if l.lead != lead {
 		return fmt.Errorf("%w: leadership of term %d is lost", ticket.ErrNone, lead.term)
@@ -103,7 +106,8 @@ func (l *loop) revalidateOrder(lead *leaderState, order fsm.Order, fromInstance 
 		l.handleProbeResult(lead, target.id, target.contact, target.err)
 		if target.err != nil {
 			// Forget the target's earlier answers, so that the next Decision finds it unreachable and chooses another
-			// member. A holder keeps them, because one lost poll must not cause a failover.
+			// member. The recorded holder keeps them, because one lost poll must not cause a failover. The target of a
+			// transfer does not count as the holder here: it has no clients yet.
 			isHolder := l.replica.State().Claims[order.IP].Holder == order.To
 			if peer := lead.peers[order.To]; peer != nil && !isHolder {
 				peer.answeredAt = time.Time{}
@@ -118,7 +122,8 @@ func (l *loop) revalidateOrder(lead *leaderState, order fsm.Order, fromInstance 
 	if fromInstance != "" {
 		addr.wasVacant = false // If the address was vacant at the last verification, a machine has added it since.
 	}
-	if order.Code == fsm.MoveDrift { // A claim for the holder writes only if it has found the address elsewhere.
+	if order.Code == fsm.MoveDrift {
+		// The holder should have had the address, and the Claimer wants to write. So something has moved it away.
 		l.noteFoundElsewhere(addr, order.IP, cmp.Or(fromInstance, addr.instance), now)
 		if addr.external.leaveUntil.After(now) {
 			return errors.New("something else keeps moving the address away: it is left there for a while")

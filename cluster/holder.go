@@ -68,8 +68,10 @@ func (l *loop) loadMemory(ip netip.Addr, state fsm.State) assigner.Memory {
 		moves = append(moves, order.ToTransition(l.replica.NameOf(order.To), time.Time{}))
 	}
 	for _, move := range moves {
-		if move.IP == ip && !l.cfg.Local { // With Config.Local, no order of another leader was for this node.
-			acceptedAt := l.lead.readyAt.Add(-max(0, move.Age(l.lead.readyAt))) // by this node's clock
+		if move.IP == ip && !l.cfg.Local { // With Config.Local, no other leader can have claimed ip for this node.
+			// A former leader has made the move, so it was over when this leader became ready. Its age gives the time
+			// by this node's clock.
+			acceptedAt := l.lead.readyAt.Add(-max(0, move.Age(l.lead.readyAt)))
 			addr.memory.Move = addr.memory.Next(instanceOf(state, move.From), instanceOf(state, move.To), acceptedAt)
 		}
 	}

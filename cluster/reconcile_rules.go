@@ -16,26 +16,28 @@ const (
 // addressFacts is what a leader knows when it chooses the next action for one address. Each string is a member's ID.
 type addressFacts struct {
 	now time.Time
-	due time.Time // of the next routine verification or, after a failed call, of the next attempt
+	// due is when the cloud is to be called next, unless the address must move at once. That is the routine
+	// verification, the next attempt after a failure, or earlier if something suggests that the address has moved.
+	due time.Time
 
 	// Where the address belongs, and what is known about where it is: see holder.go.
 	target         string // where placement.Decide wants the address
-	mustLeave      bool   // placement.Decide forbids a write: see placement.Placement.Leave
-	holder         string // according to fsm.State.HolderOf
+	mustLeave      bool   // placement.Decide forbids a write; target then only names the present holder
+	holder         string // according to fsm.State.HolderOf; during a transfer, that is the transfer's member
 	recordedHolder string // according to fsm.State.Claims
 	wasObserved    bool   // the cloud has said in this term where the address is
 	isConfirmed    bool   // the cloud has shown the address at the target
 	needsReclaim   bool   // the provider has asked for a new claim, although nothing has moved the address
 	mayBeMovedAway bool   // it is to move because of lost probes, and the cloud has not been asked since they got lost
 
-	// Earlier orders. Each is "" if there is no such order.
-	unansweredTo string // the target of an order that the cloud may have carried out without an answer
-	transferTo   string // the target of an operator's transfer that the cloud has not accepted yet
+	// Earlier orders. During a pause, the orders in the log do not count.
+	unansweredTo string // the member of address.unansweredOrder, which may have got the address; "" if there is none
+	hasTransfer  bool   // an operator has requested a move, which the cloud has not accepted yet
 
 	// The calls of the Claimer. At most one is under way for an address.
 	isVerifying bool
 	claim       *runningClaim // nil if no claim is under way
-	hasFailed   bool          // the last call has failed
+	hasFailed   bool          // calls have failed since the address got this target, and noteFailure has set due
 
 	// What keeps this node from acting.
 	isWitness       bool
@@ -46,23 +48,23 @@ type addressFacts struct {
 	// What this node needs in order to write.
 	hasClusterID bool
 	canClaim     bool // the target is this node, or a member for which this node can claim: see canClaimFor
-	reachesCloud bool
-	isBestLeader bool // it comes first in placement.Leaders; that matters only if it does not reach the cloud
+	reachesCloud bool // this node has no claim fault, and is not cut off, which would suggest a broken network
+	isBestLeader bool // it comes first among the members that could lead
 }
 
 // runningClaim is what chooseAction knows about a claim that is under way.
 type runningClaim struct {
 	to               string // the ID of the member that the claim is for
 	isSent           bool   // its request may have left this machine
-	isOrderOpen      bool   // the log has its order, and no answer of the cloud
-	isMemberEligible bool   // the member to is still eligible
+	isOrderOpen      bool   // fsm.State.OpenOrder has an order for that member, so the cloud has not accepted it yet
+	isMemberEligible bool   // that member is still eligible
 }
 
 // chooseAction returns the next action for an address, and when that action is due. The first case that applies wins.
 // It reads no clock, and changes nothing.
 //
-// In an ordinary failover, no case applies before the case that is marked so. Once the claim is under way, the action
-// is to wait. At rest no case applies at all.
+// In an ordinary failover, no case applies before the case that is marked so. The action is then to wait, first for the
+// claim and then for the commit of the move. At rest, a leader that may write gets to the end of the list.
 func chooseAction(facts addressFacts) (next action, due time.Time) {
 	claim := facts.claim
 	isIdle := claim == nil && !facts.isVerifying
@@ -70,11 +72,11 @@ func chooseAction(facts addressFacts) (next action, due time.Time) {
 	case facts.isWitness:
 		return actionWait, facts.now // A witness never calls the cloud.
 
-	// A claim is under way, but its member is no longer the target.
+	// A claim is under way, and the decision may have changed since it began.
 	case claim != nil && claim.isSent && claim.isOrderOpen && claim.isMemberEligible &&
 		facts.target == facts.recordedHolder:
-		// The address could stay after all, but the cloud probably has the request. Without the answer, the move would
-		// later be taken for a drift, and undone.
+		// The address belongs at its recorded holder, perhaps because that has recovered. But the cloud probably has
+		// the request, so the claim goes on. Without its answer, the move would later be taken for a drift, and undone.
 		return actionWait, facts.now
 	case claim != nil && claim.to != facts.target:
 		return actionCancel, facts.now // It would bring the address to the wrong member.
@@ -84,8 +86,10 @@ func chooseAction(facts addressFacts) (next action, due time.Time) {
 		return actionWait, facts.now // A call adds entries, and the next leader must have the last entry.
 	case isIdle && facts.hasUncommitted:
 		return actionWait, facts.now // The target was chosen without that entry, and may change with it.
-	case isIdle && facts.transferTo != "" && facts.transferTo != facts.target && !facts.mustLeave:
-		return actionAbandon, facts.now // The member that the operator has chosen is no longer eligible.
+	case isIdle && facts.hasTransfer && facts.holder != facts.target && !facts.mustLeave:
+		// placement.Decide has chosen another member than the operator, whose member is no longer eligible. With
+		// mustLeave it has chosen none, so the transfer keeps waiting.
+		return actionAbandon, facts.now
 
 	// This node must not write.
 	case facts.mustLeave:
@@ -120,7 +124,8 @@ func chooseAction(facts addressFacts) (next action, due time.Time) {
 	return actionClaim, facts.due // The claim verifies the address first, and writes only if it finds a drift.
 }
 
-// onlyVerify returns the action of a node that must not write. Such a node gives up a claim that it has begun.
+// onlyVerify returns the action of a node that must not write. It cancels a claim, unless an earlier case of
+// chooseAction has let that claim go on.
 func (f addressFacts) onlyVerify() (next action, due time.Time) {
 	switch {
 	case f.claim != nil:

@@ -29,7 +29,7 @@ func TestChooseAction(t *testing.T) {
 		lapsed         change = func(f *addressFacts) { f.needsReclaim = true }
 		probesLost     change = func(f *addressFacts) { f.mayBeMovedAway = true }
 		ordered        change = func(f *addressFacts) { f.unansweredTo = "lb2" }
-		transfer       change = func(f *addressFacts) { f.holder, f.transferTo = "lb2", "lb2" }
+		transfer       change = func(f *addressFacts) { f.holder, f.hasTransfer = "lb2", true }
 		verifying      change = func(f *addressFacts) { f.isVerifying = true }
 		claimingHolder change = func(f *addressFacts) { f.claim = &runningClaim{to: "lb1"} }
 		claiming       change = func(f *addressFacts) { f.claim = &runningClaim{to: "lb2", isMemberEligible: true} }

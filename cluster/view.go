@@ -176,7 +176,8 @@ func (l *loop) addCloudAnswers(viewAddr *placement.Address, current reading) {
 		viewAddr.FoundAt = current.state.MemberWith(addr.instance).ID
 	}
 	if viewAddr.Away && order.To != viewAddr.Holder && wasMovedDespite(order, addr.instance, viewAddr.FoundAt) {
-		// Otherwise the probes that get lost on the way to the holder would keep counting against it.
+		// The order does not explain why the address is away. If it stayed in the View, the probes that get lost on the
+		// way to the holder would keep counting against it.
 		viewAddr.Ordered = ""
 	}
 	viewAddr.Vacant = l.isVacant(*viewAddr, current.state)
@@ -244,7 +245,7 @@ func (l *loop) addProbeAnswer(candidate *placement.Candidate, holds bool, now ti
 		candidate.Member = peer.contact.Member
 		candidate.Report = &report
 		answered = peer.answeredAt
-		// Its answer cannot know of the entries since.
+		// expectedIndex was the last index when the poll left, because the answer cannot know of later entries.
 		candidate.CaughtUp = peer.contact.LastIndex+maxLag >= peer.expectedIndex
 	} else if holds && !hasNotTakenOver {
 		answered = l.lead.waitsSince(candidate.Member.ID)

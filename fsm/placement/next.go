@@ -13,11 +13,12 @@ const (
 	StepGiveUp             // the cloud did not carry out the unanswered request for a move: drop it and decide again
 )
 
-// NextStep returns what follows from the cloud's answer about an address that belongs on the member target. ordered is
-// the target of an earlier request for a move that the cloud has not answered, or "" if there is none. Such a request
-// may have taken effect, so it must be resolved before the address is sent elsewhere. verified is true if the cloud has
-// just been asked where the address is. verifiedHolder is then the member that the cloud named, or "" if no member has
-// the address.
+// NextStep compares where an address belongs, which is on the member target, with an earlier order and with the cloud's
+// answer. ordered is the target of an earlier request for a move that the cloud has not answered, or "" if there is
+// none. Such a request may have taken effect, so it must be resolved before the address is sent elsewhere. verified is
+// true if the cloud has just been asked where the address is. verifiedHolder is then the member that the cloud named,
+// or "" if no member has the address. A leader calls NextStep only with such an answer: chooseAction in package cluster
+// decides when to ask.
 func NextStep(target, ordered string, verified bool, verifiedHolder string) Step {
 	orderedElsewhere := ordered != "" && ordered != target
 	switch {
