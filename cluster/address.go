@@ -23,8 +23,8 @@ type address struct {
 	due                    time.Time        // when to call the Claimer next, unless the address must move at once
 	verificationsSinceMove int              // how many of verifyDelaysAfterMove have been used
 	drift                  suspectedDrift   // what the hints suggest
-	// bridgedSince is since when the address stays at its holder because the bridge serves the clients; otherwise it is
-	// zero.
+	// bridgedSince is since when the address stays at its holder because the bridge serves the clients; otherwise
+	// it is zero.
 	bridgedSince time.Time
 	external     externalChanges // counts how often something else has moved the address away
 	probesLost   bool            // placement.Reach.Unanswered at the last step: probes of the client path got no answer
@@ -43,8 +43,8 @@ type address struct {
 	lastError    string
 	lastCause    view.ErrorCause
 	missing      bool // the cloud does not know the address
-	// pollsFail says that the cloud has accepted the move of the current call, and has failed to answer questions about
-	// it.
+	// pollsFail says that the cloud has accepted the move of the current call,
+	// and has failed to answer questions about it.
 	pollsFail bool
 }
 
@@ -52,8 +52,8 @@ type address struct {
 func (a *address) isConfirmed() bool { return a.target != "" && a.member == a.target }
 
 // unansweredOrder returns the open order for the address. The cloud has not accepted it, but may have carried it out
-// without an answer. An order that was given up still counts for lateOrderWindow, as long as the address belongs at its
-// holder.
+// without an answer. An order that was given up still counts for lateOrderWindow,
+// as long as the address belongs at its holder.
 func (a *address) unansweredOrder(place placement.Placement, state fsm.State, now time.Time) fsm.Order {
 	order, isOpen := state.OpenOrder(place.IP)
 	if !isOpen && a.abandonedUntil.After(now) && place.Member == state.Claims[place.IP].Holder {
@@ -90,8 +90,8 @@ func (a *address) noteReach(viewAddr placement.Address, now time.Time) {
 	a.probesLost = viewAddr.Reach.Unanswered
 }
 
-// noteReclaimCause notes that the provider needs a new claim. It cancels a call that would take the missing claim for a
-// drift.
+// noteReclaimCause notes that the provider needs a new claim.
+// It cancels a call that would take the missing claim for a drift.
 func (a *address) noteReclaimCause(cause reclaim.Cause, now time.Time) {
 	a.reclaimCause = cause
 	if cause == reclaim.Lapsed {

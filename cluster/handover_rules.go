@@ -27,8 +27,8 @@ const (
 	maxStrandedDelay = 2 * time.Minute
 )
 
-// handoverRules chooses who should lead, and remembers how earlier handovers have ended. It reads no clock, and starts
-// nothing.
+// handoverRules chooses who should lead, and remembers how earlier handovers have ended.
+// It reads no clock, and starts nothing.
 type handoverRules struct {
 	// backoffs says, by member ID, until when a member must not be asked to take over. With Config.Local, other members
 	// get the addresses during that time. The backoff outlives a term.
@@ -167,8 +167,8 @@ func (h *handoverRules) findBetterInformed(
 	return nil, unheard
 }
 
-// isFailback reports whether a handover would only serve to move the address to a member that is preferred to its
-// holder.
+// isFailback reports whether a handover would only serve to move the address to a member that is preferred
+// to its holder.
 func (f leaderFacts) isFailback() bool {
 	preemptions := []fsm.Code{fsm.ReasonOutranked, fsm.ReasonOwner, fsm.ReasonFewer}
 	return !f.isStopping && slices.Contains(preemptions, f.First().Reason.Code)
@@ -185,8 +185,8 @@ func (f leaderFacts) explainMove() fsm.Code {
 }
 
 // isPreemptionByWeight reports whether the first address moves only because a weighted check fails, while its holder's
-// HAProxy runs. Only a standby that outranks the holder can get the address then, so the other standbys may never be
-// tried.
+// HAProxy runs. Only a standby that outranks the holder can get the address then,
+// so the other standbys may never be tried.
 func (f leaderFacts) isPreemptionByWeight() bool {
 	isDead := func(check fsm.Check) bool { return check.Service != nil && check.Service.Dead }
 	return f.First().Reason.Code == fsm.ReasonDegraded && !slices.ContainsFunc(f.findHolderReport().Checks, isDead)
@@ -202,8 +202,8 @@ func (f leaderFacts) findHolderReport() fsm.Report {
 	return fsm.Report{}
 }
 
-// isGoodStandby reports whether the first address could move to the member, and would be served there as well as on any
-// standby.
+// isGoodStandby reports whether the first address could move to the member,
+// and would be served there as well as on any standby.
 func (f leaderFacts) isGoodStandby(member placement.Candidate) bool {
 	if len(f.Successions) == 0 {
 		return false

@@ -41,8 +41,8 @@ func effectiveClaim(state fsm.State, ip netip.Addr) fsm.Holding {
 	return record
 }
 
-// observedLocation is what the cloud last said about an address. Its member is reset when the address gets a new
-// target.
+// observedLocation is what the cloud last said about an address.
+// Its member is reset when the address gets a new target.
 type observedLocation struct {
 	instance   string    // where the address is
 	member     string    // ID of the target that the address has reached; "" if it was found elsewhere

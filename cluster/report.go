@@ -197,8 +197,8 @@ const (
 	numCauses
 )
 
-// clearFault ends the fault of one cause. Like the methods that set a fault, it reports whether the node's report has
-// changed.
+// clearFault ends the fault of one cause. Like the methods that set a fault,
+// it reports whether the node's report has changed.
 func (s *selfReport) clearFault(cause faultCause) bool { return s.storeFault(cause, writeFault{}) }
 
 // setDiskFault says that writes to the data directory fail with err.

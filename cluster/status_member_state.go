@@ -70,8 +70,8 @@ func (b statusBuilder) stateByAddresses(id string, addresses []view.Address) vie
 	return view.StateBackup
 }
 
-// targetOf returns the ID of the member that has the address ip or is about to get it, and whether a move has been
-// ordered.
+// targetOf returns the ID of the member that has the address ip or is about to get it,
+// and whether a move has been ordered.
 func (b statusBuilder) targetOf(ip netip.Addr) (id string, moving bool) {
 	id, moving = b.state.HolderOf(ip)
 	if order, open := b.state.OpenOrder(ip); open {

@@ -33,8 +33,8 @@ type reading struct {
 	caughtUp, replayed bool
 }
 
-// readRaft returns a reading. It asks how complete the log is before it copies the state, because the state only gets
-// newer.
+// readRaft returns a reading. It asks how complete the log is before it copies the state,
+// because the state only gets newer.
 func (n *Node) readRaft() reading {
 	current := reading{now: time.Now(), caughtUp: n.refreshCaughtUp()}
 	current.replayed = n.replica.Raft.AppliedIndex() >= n.replica.StoredLog.Last
@@ -232,8 +232,8 @@ func (l *loop) inheritsTrial(order fsm.Order) bool {
 // reachable until it has had time to answer a new leader, in this term and in the lost terms before it.
 //
 // With Config.Local, that time ends early if the holder does not take over. Its address then moves anyway, and the
-// reason must be that the holder does not answer. A refusal would count as a fault even if the daemon has merely
-// stopped.
+// reason must be that the holder does not answer. A refusal would count as a fault even if the daemon
+// has merely stopped.
 func (l *loop) addProbeAnswer(candidate *placement.Candidate, holds bool, now time.Time) {
 	peer := l.lead.peers[candidate.Member.ID]
 	var answered time.Time

@@ -202,8 +202,8 @@ type Action struct {
 }
 
 // ActionRunning reports whether an action on ip may still run, as [assigner.Provider.Pending] does. get reads the
-// action, and returns nil if the state of the action is not known. The result is then whether holder shows ip as
-// locked.
+// action, and returns nil if the state of the action is not known.
+// The result is then whether holder shows ip as locked.
 func (c *Cloud) ActionRunning(
 	ctx context.Context, ip netip.Addr, action string,
 	get func(ctx context.Context, id int64) (*Action, error),

@@ -69,8 +69,8 @@ func (p *permit) expire(answered bool) {
 	p.expired = true
 }
 
-// writeResult reports whether bytes of the request were written, and returns the error with which check refused a
-// write.
+// writeResult reports whether bytes of the request were written, and returns the error with which check
+// refused a write.
 func (p *permit) writeResult() (written bool, refusal error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,8 +97,8 @@ func (c *guardedConn) Write(data []byte) (int, error) {
 }
 
 // Close closes the connection. If a write has no answer, Close also discards the bytes that the kernel has not sent
-// yet. After a network failure the kernel could otherwise deliver them minutes later, when the right to write has
-// ended.
+// yet. After a network failure the kernel could otherwise deliver them minutes later,
+// when the right to write has ended.
 func (c *guardedConn) Close() error {
 	if permit := c.permit.Load(); permit != nil && !permit.answered.Load() {
 		if tcp, ok := c.Conn.(*net.TCPConn); ok {
@@ -133,8 +133,8 @@ func armConn(conn net.Conn, granted *permit) *guardedConn {
 
 type permitKey struct{}
 
-// withPermit returns a context whose request may be written while check succeeds. The caller calls stop after the
-// request.
+// withPermit returns a context whose request may be written while check succeeds.
+// The caller calls stop after the request.
 func withPermit(ctx context.Context, check func() error) (context.Context, *permit) {
 	ctx, stop := context.WithCancelCause(ctx)
 	granted := &permit{check: check, stop: stop}

@@ -23,13 +23,13 @@ const (
 	refusedByCloud
 	// noNetwork: the standby's kernel lacks a link, a route or an IP address. Unlike a failing probe, that is certain.
 	noNetwork
-	// servesNothing: the standby's HAProxy is dead, has lost all its servers, or has none although the holder's has
-	// some.
+	// servesNothing: the standby's HAProxy is dead, has lost all its servers,
+	// or has none although the holder's has some.
 	servesNothing
 	// noServerYet: the standby checks its servers, and none has passed its latest check, as just after a start.
 	noServerYet
-	// onlyErrors: the standby's clients get only errors, or did when it last held an address, and it has not shown a
-	// recovery.
+	// onlyErrors: the standby's clients get only errors, or did when it last held an address,
+	// and it has not shown a recovery.
 	onlyErrors
 	// seemsUnreachable: there are signs that clients could not reach the standby, even if they are too weak for
 	// cannotBeReached.
@@ -40,8 +40,8 @@ const (
 	recentlyUnanswered
 	// mostlyBroken: the backends and ports that are known to fail on the standby have most of the traffic.
 	mostlyBroken
-	// mostlyMissing: like mostlyBroken, but only if differences of configuration count, such as a backend in
-	// maintenance.
+	// mostlyMissing: like mostlyBroken, but only if differences of configuration count,
+	// such as a backend in maintenance.
 	mostlyMissing
 	// lacksListedPorts: the standby lacks a port that is in the holder's `ports` setting, and open there.
 	lacksListedPorts
@@ -67,8 +67,8 @@ const (
 	wasCutOff
 	// losesProbes: the standby answers only some probes, or has only just begun to answer again.
 	losesProbes
-	// unprovenReach: it is too uncertain whether clients could reach the standby, for example because a probe no longer
-	// works.
+	// unprovenReach: it is too uncertain whether clients could reach the standby,
+	// for example because a probe no longer works.
 	unprovenReach
 	// damped: the standby's own faults have caused several failovers within fsm.FaultWindow.
 	damped

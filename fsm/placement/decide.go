@@ -29,8 +29,8 @@ type Decision struct {
 }
 
 // Decide returns which member should hold each floating IP at the time now, and how well the clients are served. It is
-// a pure function: it does not modify view, and the same arguments give the same result, whatever the order of
-// view.Members.
+// a pure function: it does not modify view, and the same arguments give the same result,
+// whatever the order of view.Members.
 func Decide(view View, now time.Time) Decision {
 	view.Members = slices.Clone(view.Members)
 	view.exemptFromVote() // the members of a pair need no Raft vote
@@ -73,8 +73,8 @@ func (d Decision) Options(addr Address) []string {
 	return newPlacer(d.View, d.now).listAllowedMembers(addr)
 }
 
-// IsEligible reports whether the member with this ID may be given an address (see Eligible). It is false for an unknown
-// ID.
+// IsEligible reports whether the member with this ID may be given an address (see Eligible).
+// It is false for an unknown ID.
 func (d Decision) IsEligible(id string) bool {
 	candidate, _ := d.findMember(id)
 	return isEligible(candidate)

@@ -24,8 +24,8 @@ const (
 	// damped, that is, has itself failed repeatedly in the last minutes.
 	recoveryTimeout = 5 * time.Second
 	// maxFlaps and flapWindow limit the rate of repeated failovers (Address.Flaps). After maxFlaps of them within
-	// flapWindow, a holder with a failed health check keeps the address until the oldest of these moves is older than
-	// flapWindow.
+	// flapWindow, a holder with a failed health check keeps the address until the oldest of these moves is
+	// older than flapWindow.
 	maxFlaps   = 7
 	flapWindow = 90 * time.Second
 )
@@ -131,8 +131,8 @@ func (p *placer) chooseReplacement(holder Candidate, targets []rankedTarget) ran
 // gracePeriod returns the kind and the length of the grace period for a holder that is ineligible for the reason why. A
 // failover is postponed while the holder's clients are still served, or soon will be again: while its buoy daemon stops
 // or restarts, while `buoy bridge` relays its clients to another balancer, and while systemd restarts HAProxy. Each
-// lasts a few seconds by default. Otherwise the length is 0, as for a HAProxy that stays dead on a machine without the
-// bridge.
+// lasts a few seconds by default. Otherwise the length is 0, as for a HAProxy that stays dead on a machine
+// without the bridge.
 func gracePeriod(holder Candidate, why fsm.Code) (fsm.Code, time.Duration) {
 	report := holder.Report
 	switch why {
@@ -158,8 +158,8 @@ func gracePeriod(holder Candidate, why fsm.Code) (fsm.Code, time.Duration) {
 
 // findStartingMember returns a member that a new leader should wait for before a failover, because the member's first
 // health checks are still running and it may turn out to be the best holder. Such a member is the holder itself, or has
-// a higher priority than all targets, the standbys that are already eligible. It finds none once firstChecksTimeout has
-// passed.
+// a higher priority than all targets, the standbys that are already eligible.
+// It finds none once firstChecksTimeout has passed.
 func (p *placer) findStartingMember(holder Candidate, targets []rankedTarget) (Candidate, bool) {
 	if !p.Since.Add(firstChecksTimeout).After(p.now) {
 		return Candidate{}, false

@@ -26,15 +26,15 @@ func place(given *placer) []Placement {
 }
 
 // placer is the working state of one call of Decide. It embeds a View whose members are sorted by priority, best first.
-// While place runs, it updates the holders in Addresses, so that each decision takes the earlier decisions into
-// account.
+// While place runs, it updates the holders in Addresses, so that each decision takes the earlier
+// decisions into account.
 type placer struct {
 	View
 	now time.Time
 	// original contains the addresses with their current holders, before place has reassigned any of them.
 	original []Address
-	// These maps cache the results of backendsInUse, compareService and findUnserved, which are the same for all
-	// addresses.
+	// These maps cache the results of backendsInUse, compareService and findUnserved,
+	// which are the same for all addresses.
 	usedBackends  map[servicePair][]fsm.Backend
 	comparisons   map[servicePair]serviceComparison
 	unservedSizes map[servicePair]unservedBackends
@@ -130,14 +130,14 @@ func (a Address) staysBehind(primary Address, primaryPlacement Placement) bool {
 		return false // This address is already on the member where the primary address belongs.
 	case primaryPlacement.Reason.Code.IsReachabilityFault():
 		// The primary address may be about to move because clients cannot reach this address on their common holder. If
-		// this address moved first, the primary address would no longer have a reason to move, and the two would be
-		// split.
+		// this address moved first, the primary address would no longer have a reason to move,
+		// and the two would be split.
 		return true
 	case !isPrimaryThere || primaryPlacement.Reason.Code == fsm.ReasonMoving:
 		return false // The primary address is moving for some other reason, so both move together.
 	}
-	// The primary address stays where it is. Do not join it if clients are known to be unable to reach this address
-	// there.
+	// The primary address stays where it is. Do not join it if clients are known to be unable to reach
+	// this address there.
 	return a.Reach.Standings[primaryPlacement.Member].Unreachable != ""
 }
 

@@ -12,8 +12,8 @@ import (
 // damped: it may not preempt, and a failover prefers other standbys to it.
 const dampingFaults = 2
 
-// isEligible reports whether candidate may be given an address. Eligible lists the requirements, and also returns the
-// reason.
+// isEligible reports whether candidate may be given an address.
+// Eligible lists the requirements, and also returns the reason.
 func isEligible(candidate Candidate) bool {
 	ok, _ := Eligible(candidate)
 	return ok
