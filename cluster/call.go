@@ -25,7 +25,8 @@ type claimerCall struct {
 // caller starts the goroutine, which must end with endCall.
 func (l *loop) beginCall(addr *address, to string) *claimerCall {
 	ctx, cancel := context.WithCancel(l.lead.ctx)
-	// A provider may ask for a new claim long after the call has ended. After this term, no step looks at addr.
+	// A provider may ask for a new claim long after the call has ended. The term need not be checked, because no later
+	// term acts on addr.
 	ctx = reclaim.WithListener(ctx, func(cause reclaim.Cause) {
 		l.postToLoop(func(*loop) { addr.noteReclaimCause(cause, time.Now()) })
 	})
@@ -43,7 +44,8 @@ func (n *Node) endCall(call *claimerCall, handleResult func()) {
 		call.addr.call = nil
 		call.addr.pollsFail = false
 		if l.lead != call.lead {
-			l.keepOrRelease(call.lead.term) // The call may have claimed an address after endTerm.
+			// With Config.Local, the call may have put the address on this machine after endTerm has removed it.
+			l.keepOrRelease(call.lead.term)
 			return
 		}
 		if call.beganAfterLostProbes && !wasCancelled {

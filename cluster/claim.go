@@ -25,15 +25,17 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 
 	addr.drift.rescheduleIfDue(now) // If the hints have asked for a verification, this claim makes it.
 	if facts.isKnownElsewhere() {
-		l.lead.orderedAt = now // A move is about to take a ticket, so updateLog holds other entries back.
+		l.lead.orderedAt = now // A ticket probably follows at once, so updateLog holds other entries back.
 	} else if !facts.isHeldByKeepalived() {
 		// Only a commit shows that this leader still has a majority. A move and a takeover from keepalived commit a
-		// ticket, but any other claim will probably find nothing to write.
+		// ticket. Any other claim verifies first, and may find nothing to write. It does not wait for the barrier, but
+		// exitIfStalled acts if that never commits.
 		l.startBarrierIfStale()
 	}
 
-	// If this machine has kept the address from a former term (keep.go), the claim is no move. It then belongs neither
-	// in the history nor in a mail.
+	// If this machine has kept the address from a former term (keep.go), it is the target, and the claim is no move. It
+	// then belongs neither in the history nor in a mail. But if the log has an order, the claim must record how that
+	// order has ended.
 	isOwnRecord := effectiveClaim(state, place.IP).Holder == place.Member
 	isStillHere := l.isKept(place.IP) && isOwnRecord && state.Orders[place.IP].To == ""
 	logsOrder := !isStillHere && !hasPostponedTransfer(state, place.IP)
@@ -56,6 +58,8 @@ func (l *loop) handleClaimResult(
 ) {
 	addr.memory = &outcome.After
 	if err != nil {
+		// noteFailure schedules the next attempt. It does not count context.Canceled as a failure, so a cancelled call
+		// delays no claim for a new target.
 		l.noteFailure(addr, order, outcome, err)
 		return
 	}
@@ -103,7 +107,9 @@ func buildRequest(facts claimFacts) assigner.Request {
 		Recorded: order.To == facts.self.ID && facts.isRecordedHere(),
 		// The hints or the provider doubt that the address is where the leader has last seen it.
 		Suspect: addr.drift.isDue(facts.now) || addr.reclaimCause != "",
-		// This is the first attempt to replace a holder that does not answer.
+		// This is the first attempt to replace a holder that does not answer. The same fault may have broken the
+		// connections to the cloud, so the Claimer opens a new one. A confirmed move needs none, even if its order is
+		// still in the log.
 		AfterLoss: order.Silent && addr.failures == 0 && !addr.isConfirmed(),
 	}
 
@@ -112,12 +118,13 @@ func buildRequest(facts claimFacts) assigner.Request {
 	case facts.isKnownElsewhere():
 		request.RecordedHolder = effectiveClaim(facts.state, order.IP).Instance // That saves a failover one round trip.
 	case facts.isHeldByKeepalived():
-		// keepalived is about to stop, so there is no time to verify. This name is not an instance, and only has to
-		// differ from the target's.
+		// An operator has ended the pause in which keepalived kept the address, and stops keepalived next. So there is
+		// no time to verify. This name is not an instance, and only has to differ from the target's.
 		request.RecordedHolder = keepalivedName
 	}
 
-	// A former leader may have sent the same order, at the latest when this leader became ready.
+	// A former leader may have sent the same order. The log does not say when, so the time at which this leader
+	// became ready stands for that.
 	logged := facts.state.Orders[order.IP]
 	isFromFormerLeader := logged.To == order.To && logged.Term < facts.term
 	if isFromFormerLeader && logged.Accepted.IsZero() && logged.MayBeUnanswered() {
@@ -135,7 +142,7 @@ func (f claimFacts) targetInstance() string {
 	return f.state.Members[f.order.To].Instance
 }
 
-// isKnownElsewhere reports whether the log says that the target does not have the address, and nothing casts doubt on
+// isKnownElsewhere reports whether the log names another holder than the target, or none, and nothing casts doubt on
 // that. After a failed call, the address may have moved without an answer.
 func (f claimFacts) isKnownElsewhere() bool {
 	wasSeenAtTarget := f.addr.known && f.addr.instance == f.targetInstance()
@@ -143,6 +150,8 @@ func (f claimFacts) isKnownElsewhere() bool {
 }
 
 // isHeldByKeepalived reports whether this machine has the address only because its keepalived still keeps it there.
+// That happens while an operator replaces keepalived on an own network. Once the address is vacant, keepalived has
+// dropped it.
 func (f claimFacts) isHeldByKeepalived() bool {
 	return f.addr.reclaimCause == reclaim.Keepalived && !f.addr.wasVacant
 }

@@ -23,8 +23,8 @@ func (l *loop) noteConfirmed(addr *address, order fsm.Order, outcome assigner.Ou
 	}
 	order.Accepted = fsm.Earliest(outcome.Accepted, order.Accepted, confirmedAt)
 	if outcome.Moved {
-		// This node can write after all. If it takes the blame for a refusal again, its next self-test need not wait
-		// longer than the first.
+		// If the cloud refuses every target, this node reports a claim fault, and waits longer each time before it
+		// tests itself again. A write that works ends that series.
 		l.selfTest.timesBlamed = 0
 	}
 
@@ -36,7 +36,7 @@ func (l *loop) noteConfirmed(addr *address, order fsm.Order, outcome assigner.Ou
 		move := order.ToTransition(l.replica.NameOf(order.To), confirmedAt)
 		l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Transition: &move})
 	}
-	// The entry for the holder also deletes the order from the log.
+	// The entry for the holder also deletes the order that it fulfils, or any order of an earlier term.
 	isRecordOutdated := record.Holder != order.To || record.Instance != outcome.Instance
 	if (hasMoved || isRecordOutdated || isOrderLogged) && !hasPostponedTransfer(state, order.IP) {
 		l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Claim: &fsm.Holding{

@@ -20,7 +20,7 @@ const targetTimeout = ticket.Lifetime / 2
 // own copy of the order, and reaches the loop's state only through callOnLoop.
 type claimFence struct {
 	node      *Node
-	lead      *leaderState // of the claim's term
+	lead      *leaderState // of the claim's term; only its term, which never changes, is read outside the loop
 	order     fsm.Order
 	logsOrder bool           // the ticket brings the order into the log
 	releases  sync.WaitGroup // waits for the release of the ticket
@@ -28,7 +28,7 @@ type claimFence struct {
 
 // takeTicket is the assigner.Fence of the claim: the Claimer calls it just before it writes, and not at all if there is
 // nothing to write. fromInstance has the address according to the Claimer's verification or, without one, according to
-// the request. It is "" if no instance is known.
+// the request. It is "" if no instance is known, and keepalivedName in a takeover from keepalived.
 //
 // takeTicket polls the target while it commits a ticket, and then lets the loop decide whether the address still
 // belongs there. It returns the ticket's check, which the provider calls inside the write, and done, which releases the
@@ -47,8 +47,9 @@ func (f *claimFence) takeTicket(
 	answers := make(chan targetAnswer, 1)
 	go func() { answers <- node.probeTarget(ctx, targetID) }() // It ends after targetTimeout at the latest.
 
-	// Only now is it known where the address is. If it has merely lapsed with a term, the order is no longer a
-	// fsm.MoveDrift after this call, so that revalidateOrder counts no drift.
+	// For a first claim or a reclaim, this sets the order's From. A failover's order stays as it is.
+	// With Config.Local, the address may be nowhere just because the recorded claim has ended with an earlier term.
+	// Code then changes from fsm.MoveDrift to fsm.MoveOther, so that no drift counts.
 	node.explainOrigin(&f.order, fromInstance, f.lead.term)
 	f.order.Requests++
 	order := f.order // The ticket and the loop get a copy, because they run in other goroutines.
@@ -120,10 +121,11 @@ func (l *loop) revalidateOrder(lead *leaderState, order fsm.Order, fromInstance 
 	}
 	addr := lead.addresses[order.IP]
 	if fromInstance != "" {
-		addr.wasVacant = false // If the address was vacant at the last verification, a machine has added it since.
+		addr.wasVacant = false // That contradicts a last verification that has found the address vacant.
 	}
 	if order.Code == fsm.MoveDrift {
-		// The holder should have had the address, and the Claimer wants to write. So something has moved it away.
+		// The holder should have had the address, and the Claimer wants to write. So something has moved it away. If no
+		// instance is known, the last observed instance stays.
 		l.noteFoundElsewhere(addr, order.IP, cmp.Or(fromInstance, addr.instance), now)
 		if addr.external.leaveUntil.After(now) {
 			return errors.New("something else keeps moving the address away: it is left there for a while")
@@ -133,7 +135,7 @@ func (l *loop) revalidateOrder(lead *leaderState, order fsm.Order, fromInstance 
 	// The commit of the ticket took time, and the target's answer may have news, so decide again.
 	for _, place := range l.decide(l.readRaft()).Placements {
 		if place.IP == order.IP && place.Member == order.To && !place.Leave {
-			if addr.call != nil {
+			if addr.call != nil { // Only a test asks the fence without a call.
 				addr.call.sent = true // The request leaves next, so chooseAction may let this call finish.
 			}
 			return nil

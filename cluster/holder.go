@@ -18,17 +18,19 @@ import (
 //   - fsm.State.HolderOf names it first: when an operator has requested the move and there is no pause, or else when
 //     the cloud has accepted the order. Ask it whom to treat as the holder when deciding, so that no decision undoes
 //     such a move.
-//   - effectiveClaim names it when the cloud has accepted the order, even if an operator has requested the move. Ask it
+//   - effectiveClaim names it only when the cloud has accepted the order, whoever has requested the move. Ask it
 //     which instance has the address as far as the log knows, for example to take the address from there.
 //   - fsm.State.Claims names it last: when the cloud has confirmed the move. Ask it who is MASTER, and where the
 //     address stays if an order comes to nothing.
 //
-// Two come from the cloud. Only the leader has them, and each term begins them again:
+// Two are about the cloud's answers. Only a leader collects them, and does not pass them on:
 //
 //   - observedLocation is the cloud's last answer, which may name a machine that is not a member. Ask it where the
 //     address really is, and whether it has reached its target. Until the cloud has answered, it knows nothing.
-//   - assigner.Memory has the last move that the cloud has accepted, with the former holders. The cloud may keep naming
-//     those for a while. Ask it only whether an answer is outdated in that way. The rest of it is for the Claimer.
+//     If the provider cannot tell the holder, it repeats the log or the last claim, and has no verifiedAt.
+//   - assigner.Memory has the last move that the cloud has accepted, if the cloud may keep naming the former holders
+//     for a while. Ask it only whether an answer is outdated in that way. The rest of it is for the Claimer.
+//     A new leader takes that move from the log.
 
 // effectiveClaim returns the record of ip's holder. Once the cloud has accepted an order, the holder is the order's
 // target, even before the move is confirmed.
@@ -63,15 +65,19 @@ func (l *loop) loadMemory(ip netip.Addr, state fsm.State) assigner.Memory {
 		return *addr.memory
 	}
 	addr.memory = &assigner.Memory{}
-	moves := state.Transitions
+	if l.cfg.Local {
+		return *addr.memory // Each leader claims only for itself, so this leader has no former leader's move to follow.
+	}
+	moves := state.Transitions                               // The slice has no spare capacity, so append copies it.
 	if order := state.Orders[ip]; !order.Accepted.IsZero() { // This move is not in the history yet.
 		moves = append(moves, order.ToTransition(l.replica.NameOf(order.To), time.Time{}))
 	}
 	for _, move := range moves {
-		if move.IP == ip && !l.cfg.Local { // With Config.Local, no other leader can have claimed ip for this node.
+		if move.IP == ip {
 			// A former leader has made the move, so it was over when this leader became ready. Its age gives the time
 			// by this node's clock.
 			acceptedAt := l.lead.readyAt.Add(-max(0, move.Age(l.lead.readyAt)))
+			// Next makes this the last move, and keeps the former holders of the moves just before it.
 			addr.memory.Move = addr.memory.Next(instanceOf(state, move.From), instanceOf(state, move.To), acceptedAt)
 		}
 	}

@@ -25,8 +25,8 @@ type addressFacts struct {
 	mustLeave      bool   // placement.Decide forbids a write; target then only names the present holder
 	holder         string // according to fsm.State.HolderOf; during a transfer, that is the transfer's member
 	recordedHolder string // according to fsm.State.Claims
-	wasObserved    bool   // the cloud has said in this term where the address is
-	isConfirmed    bool   // the cloud has shown the address at the target
+	wasObserved    bool   // observedLocation has been set in this term
+	isConfirmed    bool   // the last claim or verification has found the address at the target
 	needsReclaim   bool   // the provider has asked for a new claim, although nothing has moved the address
 	mayBeMovedAway bool   // it is to move because of lost probes, and the cloud has not been asked since they got lost
 
@@ -37,7 +37,7 @@ type addressFacts struct {
 	// The calls of the Claimer. At most one is under way for an address.
 	isVerifying bool
 	claim       *runningClaim // nil if no claim is under way
-	hasFailed   bool          // calls have failed since the address got this target, and noteFailure has set due
+	hasFailed   bool          // the latest calls for this target have failed, and noteFailure has set due
 
 	// What keeps this node from acting.
 	isWitness       bool
@@ -63,20 +63,23 @@ type runningClaim struct {
 // chooseAction returns the next action for an address, and when that action is due. The first case that applies wins.
 // It reads no clock, and changes nothing.
 //
-// In an ordinary failover, no case applies before the case that is marked so. The action is then to wait, first for the
-// claim and then for the commit of the move. At rest, a leader that may write gets to the end of the list.
+// In an ordinary failover, no case applies before the case that is marked so, except that a routine claim for the
+// holder is cancelled first. The steps after that wait, first for the claim and then for the commit of the move. At
+// rest, a leader that may write gets to the end of the list.
 func chooseAction(facts addressFacts) (next action, due time.Time) {
 	claim := facts.claim
 	isIdle := claim == nil && !facts.isVerifying
+	awaitsAnswer := claim != nil && claim.isSent && claim.isOrderOpen
 	switch {
 	case facts.isWitness:
 		return actionWait, facts.now // A witness never calls the cloud.
 
 	// A claim is under way, and the decision may have changed since it began.
-	case claim != nil && claim.isSent && claim.isOrderOpen && claim.isMemberEligible &&
-		facts.target == facts.recordedHolder:
+	case awaitsAnswer && claim.isMemberEligible && facts.target == facts.recordedHolder:
 		// The address belongs at its recorded holder, perhaps because that has recovered. But the cloud probably has
-		// the request, so the claim goes on. Without its answer, the move would later be taken for a drift, and undone.
+		// the request, so the claim goes on. A verification could come too early to see the move, which would later be
+		// taken for a drift, and undone. If the claim's member is not eligible, or a third member is the target, the
+		// address must move again anyway.
 		return actionWait, facts.now
 	case claim != nil && claim.to != facts.target:
 		return actionCancel, facts.now // It would bring the address to the wrong member.
@@ -95,7 +98,7 @@ func chooseAction(facts addressFacts) (next action, due time.Time) {
 	case facts.mustLeave:
 		return facts.onlyVerify() // For example, there is a pause, or no member is eligible.
 	case !facts.hasClusterID:
-		return facts.onlyVerify() // The first entries of a new cluster are not committed, and may include a pause.
+		return facts.onlyVerify() // A cluster may be founded with a pause, which enters the log only with the ID.
 	case facts.holder == "" && !facts.wasObserved:
 		return facts.onlyVerify() // The target is a guess, because a healthy member may have the address already.
 	case !facts.canClaim:
@@ -115,11 +118,11 @@ func chooseAction(facts addressFacts) (next action, due time.Time) {
 	case facts.isVerifying:
 		return actionCancel, facts.now // A verification cannot move the address, so it must not hold up a claim.
 	case facts.hasFailed:
-		return actionClaim, facts.due // The cloud gets a rest between two attempts: see retry.go.
+		return actionClaim, facts.due // A failed call is repeated only after a delay: see retry.go.
 	case !facts.isConfirmed:
 		return actionClaim, facts.now // The ordinary failover: the address has not reached its target.
 	case facts.needsReclaim:
-		return actionClaim, facts.now // The target is about to lose the address, or has lost it.
+		return actionClaim, facts.now // With layer2, the claim has lapsed, or keepalived is about to drop the address.
 	}
 	return actionClaim, facts.due // The claim verifies the address first, and writes only if it finds a drift.
 }
