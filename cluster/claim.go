@@ -26,15 +26,15 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 	if facts.isKnownElsewhere() {
 		l.lead.orderedAt = now // A ticket probably follows at once, so updateLog holds other entries back.
 	} else if !facts.isHeldByKeepalived() {
-		// Only a commit shows that this leader still has a majority. A move and a takeover from keepalived commit a
-		// ticket. Any other claim verifies first, and may find nothing to write. It does not wait for the barrier, but
-		// exitIfStalled acts if that never commits.
+		// Only a commit shows that this leader still has a majority. The two kinds of claim that write at once commit a
+		// ticket. Any other claim verifies first, and may find nothing to write. The claim does not wait for the
+		// barrier, but exitIfStalled acts if the barrier is never committed.
 		l.startBarrierIfStale()
 	}
 
-	// If this machine has kept the address from a former term (keep.go), it is the target, and the claim is no move. It
-	// then belongs neither in the history nor in a mail. But if the log has an order, the claim must record how that
-	// order has ended.
+	// If this machine has kept the address from a former term (keep.go), it is the target, and the claim is not a move.
+	// The claim then belongs neither in the history nor in a mail. But if the log has an order, the claim must record
+	// how that order has ended.
 	isOwnRecord := effectiveClaim(state, place.IP).Holder == place.Member
 	isStillHere := l.isKept(place.IP) && isOwnRecord && state.Orders[place.IP].To == ""
 	logsOrder := !isStillHere && !hasPostponedTransfer(state, place.IP)

@@ -42,7 +42,8 @@ func buildRequest(facts claimFacts) assigner.Request {
 		AfterLoss: order.Silent && addr.failures == 0 && !addr.isConfirmed(),
 	}
 
-	// A RecordedHolder other than the target lets the Claimer write without verifying first, unless its Memory objects.
+	// A RecordedHolder other than the target lets the Claimer write without verifying first. The Claimer still
+	// verifies if its last attempt has failed, or has found the address at the target.
 	switch {
 	case facts.isKnownElsewhere():
 		request.RecordedHolder = effectiveClaim(facts.state, order.IP).Instance // That saves a failover one round trip.
@@ -71,7 +72,7 @@ func (f claimFacts) targetInstance() string {
 	return f.state.Members[f.order.To].Instance
 }
 
-// isKnownElsewhere reports whether the log names another holder than the target, or none, and nothing casts doubt on
+// isKnownElsewhere reports whether the log names a holder other than the target, or none, and nothing casts doubt on
 // that. After a failed call, the address may have moved without an answer.
 func (f claimFacts) isKnownElsewhere() bool {
 	wasSeenAtTarget := f.addr.known && f.addr.instance == f.targetInstance()

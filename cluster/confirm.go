@@ -8,8 +8,8 @@ import (
 )
 
 // noteConfirmed notes that the address is at order.To. If that is news, it queues the entries that record the move and
-// the new holder, which updateLog commits. It also runs after the routine claims and verifications, so
-// usually nothing has moved.
+// the new holder, which updateLog commits. It also runs after the routine claims and verifications, so usually
+// nothing has moved.
 func (l *loop) noteConfirmed(addr *address, order fsm.Order, outcome assigner.Outcome) {
 	now := time.Now()
 	confirmedAt := fsm.Earliest(outcome.Confirmed, now) // That is now if the provider cannot tell the holder.

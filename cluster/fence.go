@@ -28,7 +28,7 @@ type claimFence struct {
 
 // takeTicket is the assigner.Fence of the claim: the Claimer calls it just before it writes, and not at all if there is
 // nothing to write. fromInstance has the address according to the Claimer's verification or, without one, according to
-// the request. It is "" if no instance is known, and keepalivedName in a takeover from keepalived.
+// the request. It is "" if no instance is known, and keepalivedName if buoy is replacing keepalived.
 //
 // takeTicket polls the target while it commits a ticket, and then lets the loop decide whether the address still
 // belongs there. It returns the ticket's check, which the provider calls inside the write, and done, which releases the
@@ -121,7 +121,7 @@ func (l *loop) revalidateOrder(lead *leaderState, order fsm.Order, fromInstance 
 	}
 	addr := lead.addresses[order.IP]
 	if fromInstance != "" {
-		addr.wasVacant = false // That contradicts a last verification that has found the address vacant.
+		addr.wasVacant = false // An address that an instance has is not vacant.
 	}
 	if order.Code == fsm.MoveDrift {
 		// The holder should have had the address, and the Claimer wants to write. So something has moved it away. If no

@@ -68,8 +68,9 @@ func (l *loop) loadMemory(ip netip.Addr, state fsm.State) assigner.Memory {
 	if l.cfg.Local {
 		return *addr.memory // Each leader claims only for itself, so this leader has no former leader's move to follow.
 	}
-	moves := state.Transitions                               // The slice has no spare capacity, so append copies it.
-	if order := state.Orders[ip]; !order.Accepted.IsZero() { // This move is not in the history yet.
+	moves := state.Transitions
+	if order := state.Orders[ip]; !order.Accepted.IsZero() {
+		// This move is not in the history yet. The shared slice has no spare capacity, so append copies it.
 		moves = append(moves, order.ToTransition(l.replica.NameOf(order.To), time.Time{}))
 	}
 	for _, move := range moves {

@@ -76,13 +76,13 @@ func chooseAction(facts addressFacts) (next action, due time.Time) {
 
 	// A claim is under way, and the decision may have changed since it began.
 	case awaitsAnswer && claim.isMemberEligible && facts.target == facts.recordedHolder:
-		// The address belongs at its recorded holder, perhaps because that has recovered. But the cloud probably has
-		// the request, so the claim goes on. A verification could come too early to see the move, which would later be
+		// The address belongs at its recorded holder, which may have recovered. But the cloud probably has the
+		// request, so the claim goes on. A verification could come too early to see the move, which would later be
 		// taken for a drift, and undone. If the claim's member is not eligible, or a third member is the target, the
 		// address must move again anyway.
 		return actionWait, facts.now
 	case claim != nil && claim.to != facts.target:
-		return actionCancel, facts.now // It would bring the address to the wrong member.
+		return actionCancel, facts.now // The claim would bring the address to the wrong member.
 
 	// The log comes before any new call.
 	case isIdle && facts.isHandingOver:
@@ -90,8 +90,8 @@ func chooseAction(facts addressFacts) (next action, due time.Time) {
 	case isIdle && facts.hasUncommitted:
 		return actionWait, facts.now // The target was chosen without that entry, and may change with it.
 	case isIdle && facts.hasTransfer && facts.holder != facts.target && !facts.mustLeave:
-		// placement.Decide has chosen another member than the operator, whose member is no longer eligible. With
-		// mustLeave it has chosen none, so the transfer keeps waiting.
+		// The member that the operator has chosen is no longer eligible, so placement.Decide has chosen another. With
+		// mustLeave, placement.Decide has chosen no member, so the transfer keeps waiting.
 		return actionAbandon, facts.now
 
 	// This node must not write.
