@@ -46,6 +46,9 @@ func TestBuildRequest(t *testing.T) {
 		rebooted     change = func(f *claimFacts) { f.bootedAt = f.now }
 		otherWrote   change = func(f *claimFacts) { f.wroteLast = false }
 		otherMachine change = func(f *claimFacts) { f.self.Instance = "109" }
+		rejoined     change = func(f *claimFacts) { f.self.ID, f.order.To = "lb1-again", "lb1-again" }
+		bareLB2      change = func(f *claimFacts) { f.self = fsm.Member{ID: "lb2"} }
+		newTerm      change = func(f *claimFacts) { f.addr.observedLocation = observedLocation{} }
 	)
 	readyAt := newClaimFacts().readyAt
 	move := assigner.Request{Instance: "102", RecordedHolder: "101"}
@@ -68,12 +71,19 @@ func TestBuildRequest(t *testing.T) {
 		{"its order was declined", []change{logged(fsm.Order{To: "lb2", Term: 6, Requests: 1, Declined: 1})}, move},
 		{"its order was for another member", []change{logged(fsm.Order{To: "lb3", Term: 6})}, move},
 		{"the unanswered order is this leader's", []change{logged(fsm.Order{To: "lb2", Term: 7})}, move},
+		{"the target leads, and has no Instance", []change{bareLB2, newTerm}, assigner.Request{RecordedHolder: "101"}},
 
 		{"at rest", []change{stays}, assigner.Request{Instance: "101", Recorded: true}},
 		{"after a reboot", []change{stays, rebooted}, assigner.Request{Instance: "101"}},
 		{"another node has had a ticket", []change{stays, otherWrote}, assigner.Request{Instance: "101"}},
 		{"an order is open", []change{stays, logged(fsm.Order{To: "lb2"})}, assigner.Request{Instance: "101"}},
 		{"the log names this node's former machine", []change{stays, otherMachine}, assigner.Request{Instance: "109"}},
+		{"this machine has joined again under a new ID", []change{rejoined}, assigner.Request{Instance: "101"}},
+		{
+			"the cloud has accepted an order for this node",
+			[]change{stays, logged(fsm.Order{To: "lb1", Accepted: readyAt})},
+			assigner.Request{Instance: "101", Recorded: true},
+		},
 		{"the hints disagree", []change{stays, hinted}, assigner.Request{Instance: "101", Recorded: true, Suspect: true}},
 		{
 			"keepalived has the address",
