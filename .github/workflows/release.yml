@@ -26,7 +26,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # Tests build the earlier releases from the history.
+          fetch-depth: 0 # Tests build the previous release from the history.
           persist-credentials: false
       - id: go
         run: sed -nE 's/^toolchain go([0-9]+\.[0-9]+).*/version=\1/p' go.mod >>"$GITHUB_OUTPUT"

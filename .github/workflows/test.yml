@@ -18,7 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # Tests build the earlier releases from the history.
+          fetch-depth: 0 # Tests build the previous release from the history.
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

@@ -234,7 +234,7 @@ func (d *dayTwo) addAndRemoveReservedIP(cloud *dotest.Server) {
 // upgrade takes the machines back to the previous release, and upgrades them from there, the holder last.
 func (d *dayTwo) upgrade() {
 	d.t.Helper()
-	deb := packRelease(d.t, releases.Newest, "released.deb")
+	deb := packPreviousRelease(d.t, "released.deb")
 	for _, m := range d.machines {
 		m.copyToHome(deb)
 		m.runAndAwaitRestart("buoy", "apt install -y --allow-downgrades -o Dpkg::Options::=--force-confold ./released.deb; systemctl restart buoy-bridge")

@@ -151,7 +151,7 @@ func TestFiguresOfCostAtRest(t *testing.T) {
 		return s.readProcessorTime() - before
 	}
 	now := measure("plain")
-	deb := packRelease(t, releases.Newest, "released.deb")
+	deb := packPreviousRelease(t, "released.deb")
 	for _, m := range s.machines {
 		m.copyToHome(deb)
 		m.run("systemctl stop buoy; apt install -y --allow-downgrades -o Dpkg::Options::=--force-confold ./released.deb")

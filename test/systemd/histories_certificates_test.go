@@ -12,7 +12,6 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
-	"github.com/buoy-lb/buoy/test/releases"
 )
 
 const (
@@ -170,7 +169,7 @@ func TestHistoryCertificatesBesideThePreviousRelease(t *testing.T) {
 	s, _ := onDigitalOcean(t, time.Second)
 	s.setUpHTTPS()
 	lb1, lb2, lb3 := s.machines[0], s.machines[1], s.machines[2]
-	lb1.copyToHome(packRelease(t, releases.Newest, "released.deb"))
+	lb1.copyToHome(packPreviousRelease(t, "released.deb"))
 	lb1.runAndAwaitRestart("buoy", "apt install -y --allow-downgrades -o Dpkg::Options::=--force-confold ./released.deb")
 
 	// Even as the leader, it avoids a standby with an expired certificate.

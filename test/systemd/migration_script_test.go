@@ -60,7 +60,7 @@ func (m *machine) killHAProxyForGood() {
 		sleep 0.5; pkill -9 --exact haproxy`)
 }
 
-// followNoteOnUncheckedHAProxy takes the haproxy check away, as after a migration by an older build. Doctor must only print
+// followNoteOnUncheckedHAProxy takes the haproxy check away, as in a file that was written by hand. Doctor must only print
 // a note, setup must change nothing, and the lines of the note must bring the check back.
 func (m *machine) followNoteOnUncheckedHAProxy() {
 	m.t.Helper()

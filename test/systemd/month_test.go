@@ -104,7 +104,7 @@ func (s *scene) month() (rows []row) {
 // is the one that users will make.
 func (s *scene) installNewestRelease() {
 	s.t.Helper()
-	deb := packRelease(s.t, releases.Newest, "released.deb")
+	deb := packPreviousRelease(s.t, "released.deb")
 	for _, m := range s.machines {
 		m.copyToHome(deb)
 		m.runAndAwaitRestart("buoy", "apt install -y --allow-downgrades -o Dpkg::Options::=--force-confold ./released.deb")

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/buoy-lb/buoy/test/releases"
 )
 
 // hookLog has a line for each run of the hooks, such as BACKUP>MASTER. The first line after a stop has no former state.
@@ -19,7 +17,7 @@ const hookLog = "/var/lib/buoy/hooks.log"
 func TestMonthOfAPair(t *testing.T) {
 	s := newScene(t)
 	s.pair = true
-	older := buildRelease(t, releases.Newest)
+	older := buildPreviousRelease(t)
 	routeReservedIP(t, s.bootOnDigitalOcean(time.Second))
 	s.setUp()
 	if strings.Contains(s.advice, "third") || !advice.MatchString(s.advice) {
