@@ -93,7 +93,8 @@ func (n *Node) askLeaderToAllowLeave(ctx context.Context, r fsm.Request) error {
 		_, err = n.cfg.Peers.Do(ctx, leader.ID, leader.Address, r)
 	}
 	if refusal, isRefused := errors.AsType[*fsm.RefusedError](err); isRefused && refusal.Kind == "" {
-		return validateLeave(n.published.Load().decision, n.cfg.Member) // A leader of an older release does not know the request.
+		// The refusal is not about the standbys. For example, the leader no longer counts this node as a member.
+		return validateLeave(n.published.Load().decision, n.cfg.Member)
 	}
 	return err
 }

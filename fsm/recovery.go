@@ -13,7 +13,8 @@ const (
 	maxFormerMembers = 8
 )
 
-// Recovery identifies one run of `buoy recover`. It is zero in a cluster that was never recovered, or only by an earlier release.
+// Recovery identifies one run of `buoy recover`. It is zero in a cluster that was never recovered, and in a stored
+// state that has not recorded its recovery.
 type Recovery struct {
 	// UnixMilli is the time of the run. It is later than that of the cluster's previous Recovery, whatever the clock says.
 	UnixMilli int64 `json:"unix_ms"`

@@ -14,11 +14,11 @@ func TestSupersedes(t *testing.T) {
 		want           bool
 	}{
 		"a recovery":                           {at(raised+5, first), at(900, never), true},
-		"a recovery by an earlier release":     {at(2*raised+5, never), at(raised+9, first), true},
+		"a recovery that is not recorded":      {at(2*raised+5, never), at(raised+9, first), true},
 		"a second recovery with a lower term":  {at(raised+5, second), at(2*raised+5, first), true},
 		"two recoveries at once":               {at(raised, Recovery{1000, "lb4"}), at(raised, first), true},
 		"elections":                            {at(raised+1000, never), at(raised-1000, never), false},
-		"a fellow member of an older release":  {at(raised+5, first), at(raised+4, never), false},
+		"a fellow member without the record":   {at(raised+5, first), at(raised+4, never), false},
 		"an interrupted second recovery":       {at(2*raised, first), at(raised, first), false},
 		"another cluster with the same secret": {at(raised+5, first), Contact{ClusterID: "d"}, false},
 		"a node without a cluster":             {at(raised+5, first), Contact{}, false},

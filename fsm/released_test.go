@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestPinsAsReleased: members of a mixed cluster must have the same pins. These are what the build 9ea1f52 makes of each
-// entry; if this test fails, what is new belongs into the entries, or into what only the leader decides.
+// TestPinsAsReleased: a stored log must give the same pins in each release, and so must the members of a mixed cluster.
+// If this test fails, what is new belongs into the entries, or into what only the leader decides.
 func TestPinsAsReleased(t *testing.T) {
 	f := New()
 	for i, c := range []struct{ entry, pins, pinned string }{

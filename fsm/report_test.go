@@ -10,17 +10,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// olderReports are the reports of older builds without Report.State, as their log has them.
-var olderReports = map[Activity]string{
+// storedReports are reports without Report.State, as stored logs have them.
+var storedReports = map[Activity]string{
 	Running:    `{"member":"lb1","boot":"b","seq":7,"health":"ok","priority":150}`,
 	Stopping:   `{"member":"lb1","boot":"b","seq":7,"health":"ok","priority":150,"claim_fault":"it is shutting down"}`,
 	Leaving:    `{"member":"lb1","boot":"b","seq":7,"health":"ok","priority":150,"claim_fault":"it is leaving the cluster"}`,
 	Restarting: `{"member":"lb1","boot":"b","seq":7,"health":"ok","priority":150,"claim_fault":"it is being restarted","can_hold":true}`,
 }
 
-// TestReportsOfOlderBuilds: an entry and a snapshot of an older build mean what they meant there.
-func TestReportsOfOlderBuilds(t *testing.T) {
-	for state, stored := range olderReports {
+// TestStoredReportsWithoutState: such a report keeps its meaning, in an entry and in a snapshot.
+func TestStoredReportsWithoutState(t *testing.T) {
+	for state, stored := range storedReports {
 		log := New()
 		log.Apply(&raft.Log{Data: []byte(`{"v":1,"member":{"id":"lb1","role":"balancer"}}`)})
 		log.Apply(&raft.Log{Data: []byte(`{"v":1,"report":` + stored + `}`)})

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 )
 
-// bridgeFile marks the directory of a node whose bridge has worked. Older builds ignore the file.
+// bridgeFile marks the directory of a node whose bridge has worked.
 const bridgeFile = "bridge.json"
 
 // BridgeHasWorked reports whether MarkBridgeWorked has ever been called for this directory.

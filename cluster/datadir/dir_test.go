@@ -81,7 +81,7 @@ func TestDirOfNonMemberMayBeRenamed(t *testing.T) {
 }
 
 // TestAbsentMemberStartsAnew: a node that was removed only because it was absent has not left, even if it had left another
-// cluster before. It is one that has, for older builds that do not know the difference.
+// cluster before.
 func TestAbsentMemberStartsAnew(t *testing.T) {
 	path := t.TempDir()
 	for _, absent := range []bool{false, true} {
@@ -102,7 +102,7 @@ func TestAbsentMemberStartsAnew(t *testing.T) {
 	}
 }
 
-// TestStateOfFormerMemberIsArchived interrupts the archiving after each file. The mark is that of an older build.
+// TestStateOfFormerMemberIsArchived interrupts the archiving after each file. The stored mark has only the ServerID.
 func TestStateOfFormerMemberIsArchived(t *testing.T) {
 	state := []string{databaseFile, snapshotsDir, identityFile}
 	for moved := range len(state) + 1 {

@@ -9,7 +9,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-// faultsFile has the last faults that the node has seen. Older builds ignore the file.
+// faultsFile has the last faults that the node has seen.
 const faultsFile = "faults.json"
 
 // ReadFaults decodes what WriteFaults has last stored into faults. It changes nothing if there is no such file.

@@ -35,11 +35,11 @@ type identity struct {
 	Absent bool `json:"absent,omitempty"`
 	// RejoinAt is the address of a member of the recovered cluster, if this node has last left its cluster because of that one.
 	RejoinAt string `json:"rejoin_at,omitempty"`
-	// Sum is the checksum of the names and IDs. Older builds leave it empty.
+	// Sum is the checksum of the names and IDs. A stored identity may lack it.
 	Sum string `json:"sum,omitempty"`
 }
 
-// computeChecksum returns the value for Sum. It must never cover more fields, or older builds would refuse the directory.
+// computeChecksum returns the value for Sum. It must never cover more fields, or the stored sums would be wrong.
 func (id identity) computeChecksum() string {
 	fields := strings.Join([]string{id.Cluster, id.Name, id.ServerID, id.Left}, "\n")
 	return fmt.Sprintf("%08x", computeCRC([]byte(fields)))

@@ -116,7 +116,7 @@ func (s snapshotStore) checkNewest() (uint64, error) {
 	if err != nil {
 		return 0, newDamagedError(relativePath, err)
 	}
-	// The checksum is missing after a crash in Close and in snapshots of older builds.
+	// The checksum is missing after a crash in Close, and in snapshots that were stored without one.
 	want, err := textfile.Read(filepath.Join(dir, snapshotSum), textfile.MaxRecord)
 	if string(want) != sum && !errors.Is(err, fs.ErrNotExist) {
 		return 0, newDamagedError(relativePath, errors.Join(err, errDamaged))

@@ -69,7 +69,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 		"newest gone":   {empty, func(t *testing.T, path, newest, _ string) { drop(t, filepath.Join(path, newest)) }, "is damaged (entry 10 of 20, the snapshot ends at 8: log not found)"},
 		"of a newer buoy": {`{"v":2,"members":7}`, func(*testing.T, string, string, string) {
 		}, "version 2, this release reads 1: install the release that wrote it"},
-		// The following states are valid: a crash or an older build leaves them behind.
+		// The following states are valid: a crash leaves them behind, or the snapshot was stored without a checksum.
 		"older half removed": {empty, func(t *testing.T, path, _, older string) { drop(t, filepath.Join(path, older, snapshotMeta)) }, ""},
 		"no checksum":        {empty, func(t *testing.T, path, newest, _ string) { drop(t, filepath.Join(path, newest, snapshotSum)) }, ""},
 		"half written": {empty, func(t *testing.T, path, _, _ string) {

@@ -47,7 +47,7 @@ func TestAbilities(t *testing.T) {
 		"stopped":      {&fsm.Service{Backends: works, Stopped: true}, AbilityCannot},
 		"overdue":      {&fsm.Service{Backends: works, Overdue: true}, AbilityUnknown},
 		"not listed":   {serviceWith(), AbilityUnknown},
-		"older build":  {nil, AbilityUnknown},
+		"no backends":  {nil, AbilityUnknown},
 	} {
 		view := viewWithServices([]string{"app"}, serviceWith(works...), tc.standby)
 		got := view.ListBackendsInUse()[0].Balancers["lb2"]

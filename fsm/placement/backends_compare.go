@@ -101,7 +101,7 @@ func (p *placer) compareService(holder, standby Candidate) serviceComparison {
 	compared := memoize(p.comparisons, servicePair{holder.reportedService(), standby.reportedService()}, p.computeComparison)
 	if holder.hasOnlyCertificateFault() && standby.Report.Certificate() != fsm.CertificateValid {
 		// The holder's TLS certificate has expired, but that is a reason to move only if the standby's is known to be valid. A
-		// standby that runs an older release of buoy would not report that its certificate has expired too.
+		// standby that reports no certificate, or has not checked it yet, may have an expired one too.
 		compared = compared.ignoringFailure(fsm.Failure{Backends: fsm.HTTPSPort})
 	}
 	return compared

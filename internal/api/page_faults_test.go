@@ -114,8 +114,8 @@ func TestPageMarksCommands(t *testing.T) {
 	}
 }
 
-// TestPageOfOlderLeader: the page has no empty table if the leader says nothing about backends and clients.
-func TestPageOfOlderLeader(t *testing.T) {
+// TestPageWithoutBackends: the page has no empty table if the leader says nothing about backends and clients.
+func TestPageWithoutBackends(t *testing.T) {
 	if text := visibleText(followersPage(t, viewtest.Full())); strings.Contains(text, "Who can serve") {
 		t.Error(text)
 	}

@@ -153,7 +153,7 @@ func (t *pageTimeline) drawFaults(faults []view.Fault, m view.Member) lane {
 			continue
 		}
 		bars := &l.Faults
-		if cmp.Or(f.Topic, f.Code.Meaning().Topic) == view.TopicContact { // The records of older releases have no Topic.
+		if cmp.Or(f.Topic, f.Code.Meaning().Topic) == view.TopicContact { // Stored records may lack the Topic.
 			bars = &l.Silent
 		}
 		*bars = t.addBar(*bars, f.At, f.End(t.To), formatClock(f.At)+": "+f.Fact)

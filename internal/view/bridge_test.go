@@ -9,7 +9,7 @@ import (
 
 func TestRelayFaultEndsWithAReload(t *testing.T) {
 	for name, tc := range map[string]struct{ tested, current, warnings int }{
-		"the same process": {7, 7, 1}, "a new process": {7, 8, 0}, "an older bridge": {0, 8, 1}, "an unknown process": {7, 0, 1},
+		"the same process": {7, 7, 1}, "a new process": {7, 8, 0}, "an unknown tested process": {0, 8, 1}, "an unknown process": {7, 0, 1},
 	} {
 		s := healthy()
 		s.Members[0].AddBridge(&fsm.Bridge{HasWorked: true, Faults: []fsm.RelayFault{{Member: "lb2", Kind: fsm.RelayNoHeader, Process: tc.tested}}})

@@ -14,7 +14,7 @@ import (
 
 // ErrorCause is why a member cannot write or a request fails, as the member that has the error describes it.
 type ErrorCause struct {
-	Key  Cause // empty if the member runs an older release
+	Key  Cause // empty if the member has named no cause
 	Text string
 }
 
@@ -27,7 +27,8 @@ const (
 // CauseNoAddress returns the key for the error that the cloud does not know ip.
 func CauseNoAddress(ip netip.Addr) Cause { return Cause("no address " + ip.String()) }
 
-// findClaimCause returns why m cannot write. An older release sends only its whole error.
+// findClaimCause returns why m cannot write. A member that waits for its public address names no cause, and a
+// stored report may lack it. The text is then the whole fault.
 func (m Member) findClaimCause() ErrorCause {
 	return ErrorCause{Cause(m.Report.ClaimCauseKey), cmp.Or(m.Report.ClaimCause, m.Report.ClaimFact())}
 }

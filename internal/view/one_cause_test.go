@@ -69,7 +69,7 @@ func TestErrorsOfTheCloudMergeByTheirKeys(t *testing.T) {
 	}
 }
 
-func TestErrorOfAnOlderMemberIsShownAsItIs(t *testing.T) {
+func TestErrorWithoutACauseIsShownAsItIs(t *testing.T) {
 	s := healthy()
 	failWrites(&s.Members[1], view.ErrorCause{})
 	if s.Complete(); printNotices(s) != "[lb2 cannot write to the cloud: request of lb2.\nOn lb2, get a token.]" {

@@ -94,7 +94,7 @@ func TestMovesAreExplainedOnce(t *testing.T) {
 	report := fsm.Report{Checks: []fsm.Check{{Name: "disk", Known: true, Fault: true, Output: "99% full"}}}
 	for want, move := range map[string]view.Transition{
 		"the check disk failed on lb1: 99% full": {Reason: why.String(), Cause: view.DescribeCause(why, report)},
-		// Older releases have stored these.
+		// Stored logs have these.
 		"lb1 outranks 110>100":                           {Reason: "lb1 outranks 110>100"},
 		"HAProxy on lb1 hangs. lb1 is in FAULT: haproxy": {Reason: "lb1 is in FAULT: haproxy", Cause: "HAProxy on lb1 hangs"},
 	} {

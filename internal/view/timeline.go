@@ -84,7 +84,7 @@ type Fault struct {
 	Fact   string `json:"fact"`
 	// IsAboutAll says that all other balancers have had the same fault as Member.
 	IsAboutAll bool `json:"all_balancers,omitempty"`
-	// CauseKey is equal in records with the same cause. The records of older releases have none.
+	// CauseKey is equal in records with the same cause. Stored records may lack it.
 	CauseKey string `json:"cause_key,omitempty"`
 	// PartOf is set in an entry that only repeats an outage for scripts. It is the At of the incident that has this outage.
 	PartOf *time.Time `json:"part_of,omitempty"`
@@ -171,7 +171,7 @@ func (f Fault) measureOutages() (total time.Duration) {
 	return total
 }
 
-// Continues reports whether f belongs to the same incident as earlier. The records of older releases have no Topic.
+// Continues reports whether f belongs to the same incident as earlier. Stored records may lack the Topic.
 func (f Fault) Continues(earlier Fault) bool {
 	gap := SameFaultGap
 	if earlier.AtLeast {

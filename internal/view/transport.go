@@ -12,7 +12,8 @@ import (
 
 // This file has what findings need to pass between processes, which may run different releases.
 
-// UnmarshalJSON decodes a Finding. An older release sends no Parts, and its text is shown as it is.
+// UnmarshalJSON decodes a Finding. The JSON has no Parts if they are only a Statement (see Parts.IsZero), so the
+// Statement is then taken from the text.
 func (f *Finding) UnmarshalJSON(b []byte) error {
 	type plainFinding Finding // It lacks this method, so it gets the default decoding.
 	err := json.Unmarshal(b, (*plainFinding)(f))

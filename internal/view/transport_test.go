@@ -34,7 +34,7 @@ func TestFindingsReachTheLeaderWithTheirParts(t *testing.T) {
 	}
 }
 
-func TestTextOfAnOlderReleaseIsShownAsItIs(t *testing.T) {
+func TestTextWithoutPartsIsShownAsItIs(t *testing.T) {
 	var fromDaemon, fromMember view.Status
 	const problems = `{"problems": [
 		{"health": "warning", "code": "disk", "member": "lb1", "text": "lb1: full. Very; delete files", "remedy": "delete files"},

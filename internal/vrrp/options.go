@@ -24,7 +24,8 @@ const (
 	localConfig  = "/usr/local/etc/keepalived/keepalived.conf"
 	// The snap prefers snapConfig.
 	snapConfig = "/usr/etc/keepalived/keepalived.conf"
-	// sampleIP is a virtual address of the sample that older releases install as localConfig, although they read usualConfig.
+	// sampleIP is a virtual address of the sample that older releases of keepalived install as localConfig, although
+	// they read usualConfig.
 	sampleIP = "192.168.200.16"
 )
 

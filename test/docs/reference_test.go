@@ -187,8 +187,8 @@ func findMarkdownFiles(t *testing.T) (found []string) {
 	return found
 }
 
-// TestNamedAnchorsExist: each heading that a message, a unit or an alert rule names exists. So do those that the supported builds
-// name, because their messages and rules outlive an upgrade.
+// TestNamedAnchorsExist: each heading that a message, a unit or an alert rule names exists. So do those that the previous release
+// names, because its messages and rules outlive an upgrade.
 func TestNamedAnchorsExist(t *testing.T) {
 	named := slices.Clone(releasedLinks)
 	for _, folder := range []string{"assigner", "cluster", "cmd", "examples", "fsm", "healthcheck", "internal", "packaging"} {

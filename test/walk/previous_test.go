@@ -57,7 +57,7 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 	})
 }
 
-// keepBesideThePreviousRelease wants lb1 to keep the address without the others, and to yield to a leader that knows nothing of that.
+// keepBesideThePreviousRelease wants lb1 to keep the address without the others, and to yield to a leader of the previous release.
 func keepBesideThePreviousRelease(s *site) {
 	s.onStep = s.wantOneCarrier
 	s.lb(3).powerOff()

@@ -169,8 +169,8 @@ func TestRefusalInSetup(t *testing.T) {
 		`why; to join its cluster, run "sudo buoy setup --join 10.114.0.2"; to move the address here, run "sudo buoy setup --take-over"`: fsm.Refuse(fsm.RefusedOtherCluster, "10.114.0.2:7400", "why", "; buoy join"),
 		`run "sudo buoy setup --join 10.114.0.2:7500"`:                fsm.Refuse(fsm.RefusedOtherCluster, "10.114.0.2:7500", "why", "; buoy join"),
 		`why; if that is a member, run "sudo buoy setup --join ADDR"`: fsm.Refuse(fsm.RefusedAddressTaken, "", "why", "; buoy join"),
-		`why; try again when`:                         fsm.Refuse(fsm.RefusedAddressMoving, "", "why", "; buoy join"),
-		`an older build says "buoy init --take-over"`: fsm.Refusef(`an older build says "buoy init --take-over"`),
+		`why; try again when`:      fsm.Refuse(fsm.RefusedAddressMoving, "", "why", "; buoy join"),
+		`a refusal without a kind`: fsm.Refusef(`a refusal without a kind`),
 	} {
 		if got := explainInit(refusal).Error(); !strings.Contains(got, want) || strings.Contains(got, "buoy join") {
 			t.Errorf("%s\nwant %s", got, want)

@@ -13,8 +13,8 @@ import (
 // orTakeOver ends the remedy of each refusal that is caused by another machine having the address.
 const orTakeOver = `; to move the address here, run "sudo buoy setup --take-over"`
 
-// explainInit gives the daemon's refusal to create a cluster a remedy that uses setup's commands. Other errors, and the
-// refusals of older builds, are returned unchanged: their commands work too.
+// explainInit gives the daemon's refusal to create a cluster a remedy that uses setup's commands. Other errors and
+// refusals are returned unchanged.
 func explainInit(err error) error {
 	refusal, ok := errors.AsType[*fsm.RefusedError](err)
 	if !ok {
