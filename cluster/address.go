@@ -6,7 +6,6 @@ import (
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
-	"github.com/buoy-lb/buoy/internal/reclaim"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -35,7 +34,7 @@ type address struct {
 	wasVacant bool
 	// reclaimCause is why the provider needs a new claim, although nothing has moved the address away. It is "" if the
 	// provider needs none.
-	reclaimCause reclaim.Cause
+	reclaimCause reclaimCause
 
 	// The following fields describe how the latest calls of the Claimer have failed: see retry.go.
 	failures     int
@@ -88,18 +87,4 @@ func (a *address) noteReach(viewAddr placement.Address, now time.Time) {
 		a.mustVerify = true
 	}
 	a.probesLost = viewAddr.Reach.Unanswered
-}
-
-// noteReclaimCause notes that the provider needs a new claim.
-// It cancels a call that would take the missing claim for a drift.
-func (a *address) noteReclaimCause(cause reclaim.Cause, now time.Time) {
-	a.reclaimCause = cause
-	if cause == reclaim.Lapsed {
-		// The address is nowhere, which even a paused cluster must find out.
-		a.member = ""
-		a.due = now
-	}
-	if a.call != nil && a.call.to != "" {
-		a.call.cancel()
-	}
 }

@@ -1,11 +1,6 @@
 package cluster
 
-import (
-	"context"
-	"time"
-
-	"github.com/buoy-lb/buoy/internal/reclaim"
-)
+import "context"
 
 // claimerCall is one call of the Claimer for an address: a claim, or a verification. It runs in a goroutine of its own,
 // because the loop never waits.
@@ -25,11 +20,6 @@ type claimerCall struct {
 // caller starts the goroutine, which must end with endCall.
 func (l *loop) beginCall(addr *address, to string) *claimerCall {
 	ctx, cancel := context.WithCancel(l.lead.ctx)
-	// A provider may ask for a new claim long after the call has ended. The term need not be checked, because no later
-	// term acts on addr.
-	ctx = reclaim.WithListener(ctx, func(cause reclaim.Cause) {
-		l.postToLoop(func(*loop) { addr.noteReclaimCause(cause, time.Now()) })
-	})
 	addr.call = &claimerCall{
 		addr: addr, to: to, lead: l.lead, ctx: ctx, cancel: cancel, beganAfterLostProbes: addr.mustVerify,
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/fsm"
-	"github.com/buoy-lb/buoy/internal/reclaim"
 )
 
 // claimFacts is what a leader knows when it begins a claim.
@@ -83,7 +82,7 @@ func (f claimFacts) isKnownElsewhere() bool {
 // That happens while an operator replaces keepalived on an own network. Once the address is vacant, keepalived has
 // dropped it.
 func (f claimFacts) isHeldByKeepalived() bool {
-	return f.addr.reclaimCause == reclaim.Keepalived && !f.addr.wasVacant
+	return f.addr.reclaimCause == reclaimFromKeepalived && !f.addr.wasVacant
 }
 
 // isRecordedHere reports whether the log alone proves that this node has the address. That requires that no other node

@@ -8,7 +8,6 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/fsm"
-	"github.com/buoy-lb/buoy/internal/reclaim"
 )
 
 // newClaimFacts returns what lb1, the leader of term 7, knows when it begins to move the address from itself to lb2.
@@ -41,7 +40,7 @@ func TestBuildRequest(t *testing.T) {
 		seenAtLB2    change = func(f *claimFacts) { f.addr.instance = "102" }
 		confirmed    change = func(f *claimFacts) { f.addr.member = f.addr.target }
 		hinted       change = func(f *claimFacts) { f.addr.drift.verifyAt = f.now }
-		keepalived   change = func(f *claimFacts) { f.addr.reclaimCause = reclaim.Keepalived }
+		keepalived   change = func(f *claimFacts) { f.addr.reclaimCause = reclaimFromKeepalived }
 		vacant       change = func(f *claimFacts) { f.addr.wasVacant = true }
 		rebooted     change = func(f *claimFacts) { f.bootedAt = f.now }
 		otherWrote   change = func(f *claimFacts) { f.wroteLast = false }

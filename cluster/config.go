@@ -85,6 +85,9 @@ type Config struct {
 	Linked func(id string) bool
 	// Claimer is nil on a witness.
 	Claimer Claimer
+	// Guard lets this machine keep its addresses without a majority. If it is nil, they are released when the node's
+	// term as leader ends.
+	Guard Guard
 	// PollRenewal reports whether the Claimer has got a new token since the last call. It may be nil.
 	PollRenewal func() bool
 	// SelfTestProvesWrite says that the Claimer's self-test proves the right to write, which verifying an address does not.

@@ -7,7 +7,6 @@ import (
 	"github.com/buoy-lb/buoy/cluster/election"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
-	"github.com/buoy-lb/buoy/internal/reclaim"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -30,10 +29,10 @@ func (l *loop) addElectionTime(order *fsm.Order) {
 // another cause.
 func (l *loop) explainReclaim(order *fsm.Order, now time.Time) {
 	switch addr := l.lead.addresses[order.IP]; addr.reclaimCause {
-	case reclaim.Lapsed:
+	case reclaimLapsed:
 		order.Code = fsm.MoveOther
 		order.Reason = order.From + " claimed the address again after its machine had paused"
-	case reclaim.Keepalived:
+	case reclaimFromKeepalived:
 		order.From = keepalivedName
 		order.Code = fsm.MoveOther
 		order.Reason = "an operator has handed the address over to buoy"

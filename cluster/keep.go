@@ -6,11 +6,24 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
-	"github.com/buoy-lb/buoy/internal/keep"
 )
 
 // This file decides what happens to the addresses that a machine carries when its term as leader ends. By default it releases them.
-// With keep_without_majority it keeps each address until the log names another member, or the keep.Guard gives it up.
+// With keep_without_majority it keeps each address until the log names another member, or the Guard gives it up.
+
+// Guard lets a machine keep its addresses after its term as leader, and makes it yield to any other machine. The
+// provider layer2 has a Guard. All methods are safe for concurrent use.
+type Guard interface {
+	// CanKeep reports whether a router answers for each of ips. It may take a few tenths of a second, and may overlook
+	// a single failure. Keep keeps nothing unless the last call has returned true.
+	CanKeep(ctx context.Context, ips ...netip.Addr) bool
+	// Keep leaves the addresses that were claimed in term or earlier on this machine, but no longer announces them. It
+	// removes an address when another machine has it, or the router no longer answers. It returns when each address has
+	// been removed, released or claimed again. If ctx ends before that, the caller must release the addresses.
+	Keep(ctx context.Context, term uint64)
+	// IsKept reports whether ip is on this machine only because of Keep.
+	IsKept(ip netip.Addr) bool
+}
 
 const (
 	// releaseTimeout bounds the removal of the addresses from this machine.
@@ -27,19 +40,13 @@ type keepingState struct {
 	isTesting bool
 }
 
-// guard returns the Claimer as a keep.Guard, or nil if this node keeps no addresses.
-func (n *Node) guard() keep.Guard {
-	guard, _ := n.cfg.Claimer.(keep.Guard)
-	return guard
-}
-
 // isKept reports whether this machine has ip only because it has kept it from a former term.
-func (n *Node) isKept(ip netip.Addr) bool { return n.guard() != nil && n.guard().IsKept(ip) }
+func (n *Node) isKept(ip netip.Addr) bool { return n.cfg.Guard != nil && n.cfg.Guard.IsKept(ip) }
 
 // keepOrRelease keeps or releases the addresses that this machine has claimed in term, which has ended, or earlier. A leader logs a
 // move before it hands over to the target, so it keeps nothing then.
 func (l *loop) keepOrRelease(term uint64) {
-	if l.guard() == nil {
+	if l.cfg.Guard == nil {
 		l.wg.Go(func() { l.releaseAddresses(term, l.cfg.FloatingIPs...) })
 		return
 	}
@@ -47,7 +54,7 @@ func (l *loop) keepOrRelease(term uint64) {
 	moved := l.listMovedAddresses(l.replica.State())
 	l.wg.Go(func() {
 		l.releaseAddresses(term, moved...)
-		l.guard().Keep(l.ctx, term)
+		l.cfg.Guard.Keep(l.ctx, term)
 	})
 }
 
@@ -93,7 +100,7 @@ func (n *Node) releaseAddresses(term uint64, ips ...netip.Addr) {
 
 // testRouterIfDue finds out whether this node could keep the addresses, and tells the other members through fsm.Member.KeepsAddresses.
 func (l *loop) testRouterIfDue(now time.Time) {
-	if l.guard() == nil || l.keeping.isTesting || l.keeping.testAt.After(now) {
+	if l.cfg.Guard == nil || l.keeping.isTesting || l.keeping.testAt.After(now) {
 		return
 	}
 	l.keeping.isTesting = true
@@ -101,7 +108,7 @@ func (l *loop) testRouterIfDue(now time.Time) {
 	l.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(l.ctx, routerTimeout)
 		defer cancel()
-		canKeep := l.guard().CanKeep(ctx, l.cfg.FloatingIPs...)
+		canKeep := l.cfg.Guard.CanKeep(ctx, l.cfg.FloatingIPs...)
 		l.postToLoop(func(l *loop) {
 			l.keeping.isTesting = false
 			l.self.update(func(*fsm.Report) { l.self.member.KeepsAddresses = canKeep })

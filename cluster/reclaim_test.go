@@ -45,6 +45,21 @@ func TestLapsedAddressIsClaimedAtOnce(t *testing.T) {
 	})
 }
 
+// TestLapseOfAFormerTermIsIgnored: it must not explain away a drift of this term's claim.
+func TestLapseOfAFormerTermIsIgnored(t *testing.T) {
+	testutil.SlowWithRace(t)
+	threeOnASegment(t, func(t *testing.T, w *world) {
+		w.segment.drop("lb1")
+		w.nodes["lb1"].NoteLapse(testIP, w.term()-1)
+		w.nodes["lb2"].NoteLapse(testIP, w.term()) // A follower has nothing to claim again.
+		time.Sleep(10 * time.Second)
+		w.servedBy("lb1", time.Second)
+		if drifts := w.countDrifts(); drifts != 1 {
+			t.Errorf("%d drifts after somebody has removed the address; want 1", drifts)
+		}
+	})
+}
+
 // TestRepeatedUnassigningIsReported has a provider that is local too, as command is, and reports no lapses.
 func TestRepeatedUnassigningIsReported(t *testing.T) {
 	testutil.SlowWithRace(t)

@@ -35,6 +35,9 @@ func (l *loop) verifyAddress(place placement.Placement, state fsm.State, now tim
 		}
 		holding, err := l.readHolder(ctx, place.IP, verifier)
 		l.endCall(call, func() {
+			if holding.HeldByKeepalived {
+				addr.reclaimCause = reclaimFromKeepalived
+			}
 			switch {
 			case addr.target != place.Member:
 				return // The target has changed during the request, so a later step asks again.

@@ -9,9 +9,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/buoy-lb/buoy/assigner"
-	"github.com/buoy-lb/buoy/internal/keep"
 )
 
 const (
@@ -25,8 +22,8 @@ const (
 	maxUnanswered = 4
 )
 
-// guard is the keep.Guard of a Provider.
-type guard struct {
+// Guard lets a machine keep the addresses of a Provider without a majority. It implements cluster.Guard.
+type Guard struct {
 	provider *Provider
 	watching sync.Mutex // held by the one call of Keep that sends probes
 
@@ -36,10 +33,10 @@ type guard struct {
 }
 
 // Guard returns what lets this machine keep its addresses without a majority. Call it only once.
-func (p *Provider) Guard() keep.Guard { return &guard{provider: p} }
+func (p *Provider) Guard() *Guard { return &Guard{provider: p} }
 
-// CanKeep implements keep.Guard.
-func (g *guard) CanKeep(ctx context.Context, ips ...netip.Addr) bool {
+// CanKeep implements cluster.Guard.
+func (g *Guard) CanKeep(ctx context.Context, ips ...netip.Addr) bool {
 	if len(g.listKept()) > 0 {
 		return true // Keep is probing the routers, and there must be no further broadcasts.
 	}
@@ -58,17 +55,17 @@ func (g *guard) CanKeep(ctx context.Context, ips ...netip.Addr) bool {
 }
 
 // routerOf returns the router on which ip depends, or the zero router.
-func (g *guard) routerOf(ip netip.Addr) router {
+func (g *Guard) routerOf(ip netip.Addr) router {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.routers[ip.Unmap()]
 }
 
-// IsKept implements keep.Guard.
-func (g *guard) IsKept(ip netip.Addr) bool { return slices.Contains(g.listKept(), ip.Unmap()) }
+// IsKept implements cluster.Guard.
+func (g *Guard) IsKept(ip netip.Addr) bool { return slices.Contains(g.listKept(), ip.Unmap()) }
 
 // listKept returns the kept addresses in a fixed order.
-func (g *guard) listKept() (kept []netip.Addr) {
+func (g *Guard) listKept() (kept []netip.Addr) {
 	p := g.provider
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,8 +78,8 @@ func (g *guard) listKept() (kept []netip.Addr) {
 	return kept
 }
 
-// Keep implements keep.Guard.
-func (g *guard) Keep(ctx context.Context, term uint64) {
+// Keep implements cluster.Guard.
+func (g *Guard) Keep(ctx context.Context, term uint64) {
 	g.beginKeeping(term)
 	g.watching.Lock()
 	defer g.watching.Unlock()
@@ -97,19 +94,19 @@ func (g *guard) Keep(ctx context.Context, term uint64) {
 }
 
 // beginKeeping ends the announcements of the addresses that were claimed in term or earlier.
-func (g *guard) beginKeeping(term uint64) {
+func (g *Guard) beginKeeping(term uint64) {
 	p := g.provider
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for ip, k := range p.keepers {
-		if k.isRunning() && assigner.Epoch(k.claim) <= term && !k.isKept.Swap(true) {
+		if k.isRunning() && k.epoch <= term && !k.isKept.Swap(true) {
 			p.log.Info("keeping the address until another machine has it", "ip", ip)
 		}
 	}
 }
 
 // watch sends probes and handles the answers, until no address is kept or ctx ends. It fails if it cannot listen, as without a carrier.
-func (g *guard) watch(ctx context.Context) error {
+func (g *Guard) watch(ctx context.Context) error {
 	attrs, err := g.provider.link.readUsableAttrs()
 	if err != nil {
 		return err
@@ -172,7 +169,7 @@ func readFrames(ctx context.Context, conn *os.File, frames chan<- []byte) {
 }
 
 // handleFrame gives up the address that another machine has according to frame, and notes an answer of a router.
-func (g *guard) handleFrame(frame []byte, kept []netip.Addr, unanswered map[netip.Addr]int) {
+func (g *Guard) handleFrame(frame []byte, kept []netip.Addr, unanswered map[netip.Addr]int) {
 	for _, ip := range kept {
 		if from, isAnswer := parseAnswer(frame, ip); isAnswer && !isOwnMAC(from) {
 			g.giveUp(ip, fmt.Errorf("the machine %s has it", from))
@@ -188,7 +185,7 @@ func (g *guard) handleFrame(frame []byte, kept []netip.Addr, unanswered map[neti
 
 // probeRouters probes the routers of the kept addresses, and gives up each address whose router is lost. A machine that is deaf would
 // not hear the next holder. Its own ARP requests, which name the address as their sender, would draw the clients away from there.
-func (g *guard) probeRouters(kept []netip.Addr, unanswered map[netip.Addr]int) {
+func (g *Guard) probeRouters(kept []netip.Addr, unanswered map[netip.Addr]int) {
 	toProbe := map[netip.Addr]router{}
 	for _, ip := range kept {
 		switch r := g.routerOf(ip); {
@@ -208,14 +205,14 @@ func (g *guard) probeRouters(kept []netip.Addr, unanswered map[netip.Addr]int) {
 
 // askWhoHas sends a probe for ip, because listening alone would miss a holder whose announcements were lost. If it cannot, it gives
 // ip up.
-func (g *guard) askWhoHas(ip netip.Addr) {
+func (g *Guard) askWhoHas(ip netip.Addr) {
 	if err := g.provider.link.sendProbe(ip, nil); err != nil {
 		g.giveUp(ip, err)
 	}
 }
 
 // giveUp removes ip, unless it is no longer kept.
-func (g *guard) giveUp(ip netip.Addr, reason error) {
+func (g *Guard) giveUp(ip netip.Addr, reason error) {
 	p := g.provider
 	p.mu.Lock()
 	defer p.mu.Unlock()

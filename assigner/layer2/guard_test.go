@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/assigner"
-	"github.com/buoy-lb/buoy/internal/keep"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -34,7 +33,7 @@ func routerFor(ip netip.Addr) netip.Addr {
 type keepingSite struct {
 	lb1, router, lb2 *host
 	provider         *Provider
-	guard            keep.Guard
+	guard            *Guard
 	ended            chan struct{} // closed when Keep has returned
 }
 
@@ -232,7 +231,7 @@ func TestRequestOfTheRouterIsNoAnswer(t *testing.T) {
 	mac := net.HardwareAddr{2, 0, 0, 0, 0, 1}
 	for op, want := range map[uint16]int{arpRequest: 3, arpReply: 0} {
 		unanswered := map[netip.Addr]int{router4: 3}
-		new(guard).handleFrame(buildARP(op, mac, router4, noMAC, ip4), []netip.Addr{ip4}, unanswered)
+		new(Guard).handleFrame(buildARP(op, mac, router4, noMAC, ip4), []netip.Addr{ip4}, unanswered)
 		if unanswered[router4] != want {
 			t.Errorf("after the operation %d, %d probes are unanswered", op, unanswered[router4])
 		}

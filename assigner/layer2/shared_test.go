@@ -8,7 +8,6 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/buoy-lb/buoy/assigner"
-	"github.com/buoy-lb/buoy/internal/reclaim"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -38,10 +37,9 @@ func TestTakesOverFromKeepalived(t *testing.T) {
 				must(t, err)
 				lb1.add(t, entry.String())
 
-				var cause reclaim.Cause
-				ctx := reclaim.WithListener(t.Context(), func(c reclaim.Cause) { cause = c })
-				if h, err := p.Holder(assigner.WithRoutine(ctx), ip); err != nil || h.Instance != lb1.mac || cause != reclaim.Keepalived {
-					t.Errorf("a routine Holder = %+v, %v, and reports %q; want this machine, through keepalived", h, err, cause)
+				ctx := t.Context()
+				if h, err := p.Holder(assigner.WithRoutine(ctx), ip); err != nil || h.Instance != lb1.mac || !h.HeldByKeepalived {
+					t.Errorf("a routine Holder = %+v, %v; want this machine, through keepalived", h, err)
 				}
 				if h, err := p.Holder(ctx, ip); err != nil || h.Instance != "" {
 					t.Errorf("Holder before a claim = %+v, %v; want none", h, err)

@@ -21,6 +21,22 @@ import previous "github.com/buoy-lb/buoy/test/walk/previous/test/walk/daemon"
 func init() { startPrevious = previous.Start }
 `
 
+// previousGuard replaces daemon/guard.go for the previous release, which expects its Claimer to be the guard too.
+const previousGuard = `package daemon
+
+import (
+	"github.com/buoy-lb/buoy/test/walk/host"
+	"github.com/buoy-lb/buoy/test/walk/previous/cluster"
+)
+
+func setGuard(cfg *cluster.Config, guard host.Guard) {
+	cfg.Claimer = struct {
+		cluster.Claimer
+		host.Guard
+	}{cfg.Claimer, guard}
+}
+`
+
 // TestSimBesideThePreviousRelease wants a cluster of two releases neither to fight, nor to lose a failover that the previous release
 // makes. It compiles itself again with the source of that release.
 func TestSimBesideThePreviousRelease(t *testing.T) {
@@ -48,6 +64,11 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 		s.previous = []string{"lb2", "lb3"}
 		withSite(t, s, keepBesideThePreviousRelease)
 	})
+	t.Run("keep_without_majority at the previous release", func(t *testing.T) {
+		s := ownNetwork.withKeeping("lb1")
+		s.previous = []string{"lb1"}
+		withSite(t, s, keepBesideThePreviousRelease)
+	})
 	t.Run("walk", func(t *testing.T) {
 		forSeeds(t, 7, func(t *testing.T, seed uint64, random *rand.Rand) {
 			s := drawShape(seed, random)
@@ -57,7 +78,7 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 	})
 }
 
-// keepBesideThePreviousRelease wants lb1 to keep the address without the others, and to yield to a leader of the previous release.
+// keepBesideThePreviousRelease wants lb1 to keep the address without the others, and to yield to a leader of the other release.
 func keepBesideThePreviousRelease(s *site) {
 	s.onStep = s.wantOneCarrier
 	s.lb(3).powerOff()
@@ -119,8 +140,12 @@ func compareReleases(t *testing.T, h history, n uint64) {
 
 func runWithPrevious(t *testing.T) {
 	overlay, err := variant.OverlayPrevious(t.Context(), "../..", t.TempDir(), variant.Embedding{
-		Below: "test/walk/previous", Theirs: []string{"cluster", "fsm", "internal/diskspeed", "internal/view"}, Ours: "test/walk/daemon",
-		Add: map[string]string{"test/walk/register_test.go": registerPrevious},
+		Below: "test/walk/previous", Ours: "test/walk/daemon",
+		Theirs: []string{"cluster", "fsm", "internal/diskspeed", "internal/keep", "internal/reclaim", "internal/view"},
+		Add: map[string]string{
+			"test/walk/register_test.go":                   registerPrevious,
+			"test/walk/previous/test/walk/daemon/guard.go": previousGuard,
+		},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/clock"
 )
 
-// guard is the keep.Guard of a machine with keep_without_majority. The segment here is never split, and a deaf machine sends no stray
+// guard is the cluster.Guard of a machine with keep_without_majority. The segment here is never split, and a deaf machine sends no stray
 // ARP requests: package layer2 and test/systemd have those cases.
 type guard struct{ process }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/buoy-lb/buoy/cluster"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/api"
-	"github.com/buoy-lb/buoy/internal/keep"
 )
 
 // measuredClaimer is a Claimer that records the outcome and duration of each claim in the metrics.
@@ -20,23 +19,20 @@ type measuredClaimer struct {
 	metrics *api.Metrics
 }
 
-// keepingClaimer is the Claimer of a node with keep_without_majority.
-type keepingClaimer struct {
-	measuredClaimer
-	keep.Guard
-}
-
-// newClaimer returns a Claimer for p, which cfg has configured, that records metrics. It returns a nil interface if p is nil, as on a
-// witness.
-func newClaimer(p assigner.Provider, cfg config.Provider, m *api.Metrics, log hclog.Logger) cluster.Claimer {
+// newClaimer returns a Claimer for p that records metrics. It returns a nil interface if p is nil, as on a witness.
+func newClaimer(p assigner.Provider, m *api.Metrics, log hclog.Logger) cluster.Claimer {
 	if p == nil {
 		return nil
 	}
-	claimer := measuredClaimer{assigner.New(p, log), m}
+	return measuredClaimer{assigner.New(p, log), m}
+}
+
+// newGuard returns the Guard of p, which cfg has configured. It returns a nil interface without keep_without_majority.
+func newGuard(p assigner.Provider, cfg config.Provider) cluster.Guard {
 	if segment, isLayer2 := p.(*layer2.Provider); isLayer2 && cfg.Layer2.KeepWithoutMajority {
-		return keepingClaimer{claimer, segment.Guard()}
+		return segment.Guard()
 	}
-	return claimer
+	return nil
 }
 
 // tokenRenewedFunc returns the function that reports whether p has got a new token, or nil if p has no such function.

@@ -63,7 +63,7 @@ func checkAddressesAreFree(ctx context.Context, cfg *config.Config, o RecoverOpt
 	var provider assigner.Provider
 	if cfg.Provider.Layer2 == nil { // That provider needs the daemon's rights.
 		var err error
-		if provider, err = wiring.Provider(cfg, o.Version, hclog.NewNullLogger()); err != nil {
+		if provider, err = wiring.Provider(cfg, o.Version, hclog.NewNullLogger(), nil); err != nil {
 			o.Progress("cannot ask the cloud, and goes on: %s", oneline.Of(err.Error()))
 			return nil
 		}

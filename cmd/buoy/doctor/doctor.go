@@ -166,7 +166,9 @@ func newDoctor(n Node) *doctor {
 	ctx := context.Background()
 	d.processes = sync.OnceValue(proc.All)
 	d.status = sync.OnceValues(func() (view.Status, error) { return api.NewLocal(cfg.Socket).Status(ctx) })
-	d.provider = sync.OnceValues(func() (assigner.Provider, error) { return wiring.Provider(cfg, n.Version, hclog.NewNullLogger()) })
+	d.provider = sync.OnceValues(func() (assigner.Provider, error) {
+		return wiring.Provider(cfg, n.Version, hclog.NewNullLogger(), nil)
+	})
 	d.apiURL = sync.OnceValues(func() (string, error) {
 		ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
 		defer cancel()

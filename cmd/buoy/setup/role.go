@@ -38,7 +38,7 @@ func (s *Setup) checkRole(ctx context.Context, c *config.Config) error {
 	if !cloud.UsesRole() || c.Node.Role == config.RoleWitness {
 		return nil
 	}
-	provider, err := wiring.Provider(c, s.Version, hclog.NewNullLogger())
+	provider, err := wiring.Provider(c, s.Version, hclog.NewNullLogger(), nil)
 	if err != nil {
 		return err
 	}

@@ -24,11 +24,11 @@ func TestEveryCloudIsMade(t *testing.T) {
 // TestUnknownProviderIsAnError: only a configuration without a provider, as on a witness, may yield no provider.
 func TestUnknownProviderIsAnError(t *testing.T) {
 	for _, p := range []config.Provider{{Kind: "nimbus"}, {Kind: "nimbus", Cloud: &config.Cloud{}}} {
-		if _, err := Provider(&config.Config{Provider: p}, "", nil); err == nil || !strings.Contains(err.Error(), "nimbus") {
+		if _, err := Provider(&config.Config{Provider: p}, "", nil, nil); err == nil || !strings.Contains(err.Error(), "nimbus") {
 			t.Errorf("%+v: %v; want an error that names the provider", p, err)
 		}
 	}
-	if p, err := Provider(&config.Config{}, "", nil); p != nil || err != nil {
+	if p, err := Provider(&config.Config{}, "", nil, nil); p != nil || err != nil {
 		t.Errorf("a witness: %v, %v; want no provider and no error", p, err)
 	}
 }

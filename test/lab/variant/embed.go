@@ -26,7 +26,7 @@ type Embedding struct {
 	Theirs []string
 	// Ours is a package of this release that is copied too. The copy imports Theirs.
 	Ours string
-	// Add has more files by their names.
+	// Add has more files by their names. Such a file may replace a copy.
 	Add map[string]string
 }
 

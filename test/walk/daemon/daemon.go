@@ -18,7 +18,6 @@ import (
 	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
-	"github.com/buoy-lb/buoy/internal/keep"
 	"github.com/buoy-lb/buoy/test/walk/host"
 )
 
@@ -27,12 +26,6 @@ type daemon struct {
 	node *cluster.Node
 	ctx  context.Context
 	stop context.CancelCauseFunc
-}
-
-// keepingClaimer is the Claimer of a machine with keep_without_majority.
-type keepingClaimer struct {
-	cluster.Claimer
-	keep.Guard
 }
 
 // Start is a host.Start.
@@ -55,7 +48,7 @@ func Start(m host.Machine) (host.Daemon, error) {
 		cfg.Claimer = assigner.New(m.Provider, m.Log)
 	}
 	if m.Guard != nil {
-		cfg.Claimer = keepingClaimer{cfg.Claimer, m.Guard}
+		setGuard(&cfg, m.Guard)
 	}
 	cfg.Compare = func(ctx context.Context, ip, _ netip.Addr, _ []uint16) placement.Round {
 		return convert[placement.Round](m.Compare(ctx, ip))

@@ -11,10 +11,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/cluster"
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
-	"github.com/buoy-lb/buoy/internal/keep"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -27,6 +27,7 @@ type (
 	ClientPorts    = fsm.ClientPorts
 	Contact        = fsm.Contact
 	Event          = fsm.Event
+	Guard          = cluster.Guard
 	LostAnswer     = fsm.LostAnswer
 	LostQuery      = fsm.LostQuery
 	Membership     = fsm.Membership
@@ -55,7 +56,7 @@ type Machine struct {
 	MaxPerInstance      int
 	SelfTestProvesWrite bool
 	// Guard is nil unless the machine has keep_without_majority.
-	Guard keep.Guard
+	Guard Guard
 
 	Disk *Disk
 	// AwaitWrite takes as long as one write to the disk.

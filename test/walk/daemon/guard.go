@@ -1,0 +1,10 @@
+package daemon
+
+import (
+	"github.com/buoy-lb/buoy/cluster"
+	"github.com/buoy-lb/buoy/test/walk/host"
+)
+
+// setGuard gives the node a guard. The previous release has no Config.Guard, so previous_test.go of package walk
+// replaces this file for it.
+func setGuard(cfg *cluster.Config, guard host.Guard) { cfg.Guard = guard }
