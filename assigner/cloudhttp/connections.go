@@ -10,14 +10,14 @@ import (
 
 	"golang.org/x/oauth2"
 
-	"github.com/buoy-lb/buoy/internal/network"
+	"github.com/buoy-lb/buoy/assigner"
 )
 
 // sendThroughPool sends req on a kept connection, or on a new one if there is none or the context of req asks for that. The kept
 // connections are given up only after the new one has worked, because they may be this node's only way to the API.
 func (t *Transport) sendThroughPool(req *http.Request) (*http.Response, error) {
 	pool := cmp.Or(t.renewed.Load(), t.Transport)
-	isRenewed := network.FindRenewal(req.Context())
+	isRenewed := assigner.FindRenewal(req.Context())
 	hasKept := false
 	for range t.open.Range {
 		hasKept = true
