@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rogpeppe/go-internal/diff"
+
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
@@ -150,22 +152,16 @@ func (s *Setup) checkConfigIsEditable(c *config.Config) error {
 
 // diffLines returns the lines that an edit removes and adds.
 func diffLines(before, after string) string {
-	split := func(text string) []string { return strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n") }
-	old, edited := split(before), split(after)
-	var diff strings.Builder
-	for len(old) > 0 || len(edited) > 0 {
-		switch {
-		case len(old) > 0 && len(edited) > 0 && old[0] == edited[0]:
-			old, edited = old[1:], edited[1:]
-		case len(old) > 0 && !slices.Contains(edited, old[0]):
-			diff.WriteString("  - " + old[0] + "\n")
-			old = old[1:]
-		default:
-			diff.WriteString("  + " + edited[0] + "\n")
-			edited = edited[1:]
+	// With a line end after each text, a last line that lacks one does not count as changed.
+	normalize := func(text string) []byte { return []byte(strings.ReplaceAll(text, "\r\n", "\n") + "\n") }
+	_, hunks, _ := strings.Cut(string(diff.Diff("", normalize(before), "", normalize(after))), "\n@@")
+	var changes strings.Builder
+	for line := range strings.Lines(hunks) {
+		if sign := line[:1]; sign == "-" || sign == "+" {
+			changes.WriteString("  " + sign + " " + line[1:])
 		}
 	}
-	return diff.String()
+	return changes.String()
 }
 
 // replaceConfig replaces buoy.yaml, keeps a backup, and makes the daemon read the new file if it runs. If the daemon refuses
