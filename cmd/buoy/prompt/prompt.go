@@ -9,9 +9,7 @@ import (
 	"io"
 	"os"
 	"strings"
-	"time"
 
-	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 )
 
@@ -64,61 +62,82 @@ func (t Terminal) Line(ctx context.Context, prompt, missing string) (string, err
 		return "", &UnansweredError{missing}
 	}
 	fmt.Fprint(t.Out, prompt)
-	line, err := readLine(ctx, t.In.(*os.File))
+	line, err := awaitAnswer(ctx, func() (string, error) { return readLine(t.In) })
 	if err != nil { // Ctrl-C or Ctrl-D
 		fmt.Fprintln(t.Out)
 	}
-	return strings.TrimSpace(line), err
+	return line, err
 }
 
-// Secret asks for a line, and turns off the terminal's echo while the person types it.
+// Secret asks for a line, and does not show it while the person types it.
+//
+// It uses the ReadPassword of a term.Terminal. The function term.ReadPassword would ignore Ctrl-D, and would turn the echo
+// off only after the prompt has appeared.
 func (t Terminal) Secret(ctx context.Context, prompt, missing string) (string, error) {
 	if !t.IsTerminal() {
 		return "", &UnansweredError{missing}
 	}
 	fd := int(t.In.(*os.File).Fd())
-	shown, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+	before, err := term.MakeRaw(fd)
 	if err != nil {
 		return "", fmt.Errorf("ask: %w", err)
 	}
-	hidden := *shown
-	hidden.Lflag &^= unix.ECHO
-	if err := unix.IoctlSetTermios(fd, unix.TCSETS, &hidden); err != nil {
-		return "", fmt.Errorf("ask: %w", err)
+	fmt.Fprint(t.Out, prompt)
+	editor := term.NewTerminal(keyboard{t.In}, "")
+	line, err := awaitAnswer(ctx, func() (string, error) { return editor.ReadPassword("") })
+	if errors.Is(err, term.ErrPasteIndicator) { // The line is valid, and has been pasted.
+		err = nil
 	}
-	line, err := t.Line(ctx, prompt, missing)
-	if err == nil {
-		fmt.Fprintln(t.Out) // the terminal has not shown the Enter
-	}
-	return line, errors.Join(err, unix.IoctlSetTermios(fd, unix.TCSETS, shown))
+	err = errors.Join(err, term.Restore(fd, before))
+	fmt.Fprintln(t.Out) // The terminal has not shown the Enter.
+	return line, err
 }
 
-// pollInterval is how often a waiting question tests whether its context has ended.
-const pollInterval = 50 * time.Millisecond
-
-// readLine reads one line from in. It reads byte by byte, because what follows the line is the answer to the next question.
-func readLine(ctx context.Context, in *os.File) (string, error) {
-	var line []byte
-	wanted := []unix.PollFd{{Fd: int32(in.Fd()), Events: unix.POLLIN}}
-	b := make([]byte, 1)
-	for {
-		ready, err := unix.Poll(wanted, int(pollInterval/time.Millisecond))
-		if ctx.Err() != nil {
-			return "", ctx.Err()
-		}
-		if ready == 0 || errors.Is(err, unix.EINTR) {
-			continue
-		}
-		n, err := in.Read(b)
-		switch {
-		case errors.Is(err, io.EOF):
+// awaitAnswer returns the line that read returns, without spaces at its ends. The end of the input counts as a cancellation.
+// A read from a terminal cannot be interrupted. So if ctx ends first, read stays blocked until the program exits.
+func awaitAnswer(ctx context.Context, read func() (string, error)) (string, error) {
+	if ctx.Err() != nil {
+		return "", ctx.Err()
+	}
+	var line string
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		line, err = read()
+		done <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return "", ctx.Err()
+	case err := <-done:
+		if errors.Is(err, io.EOF) {
 			return "", context.Canceled
-		case err != nil:
-			return "", err
-		case n > 0 && b[0] == '\n':
-			return string(line), nil
-		case n > 0:
-			line = append(line, b[0])
+		}
+		return strings.TrimSpace(line), err
+	}
+}
+
+// keyboard is a terminal's input for a term.Terminal. It shows nothing.
+type keyboard struct{ in io.Reader }
+
+// Read reads one byte, because what follows a line is the answer to the next question.
+func (k keyboard) Read(b []byte) (int, error) {
+	n, err := k.in.Read(b[:min(len(b), 1)])
+	if n == 1 && b[0] == 0 { // Linux makes this of a Ctrl-D that was typed before the terminal was in raw mode.
+		return 0, io.EOF
+	}
+	return n, err
+}
+
+func (keyboard) Write(b []byte) (int, error) { return len(b), nil }
+
+// readLine reads one line from in, and nothing after it. A line that was pasted together with a secret ends with \r,
+// because the terminal was in raw mode then.
+func readLine(in io.Reader) (string, error) {
+	var line []byte
+	for b := make([]byte, 1); ; line = append(line, b[0]) {
+		if _, err := io.ReadFull(in, b); err != nil || b[0] == '\n' || b[0] == '\r' {
+			return string(line), err
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -77,7 +78,7 @@ func TestAnswersInAdvance(t *testing.T) {
 	}
 }
 
-// TestInterrupted: after Ctrl-C in front of a secret, the terminal shows again what is typed.
+// TestInterrupted: after a signal in front of a secret, the terminal shows again what is typed.
 func TestInterrupted(t *testing.T) {
 	s := newScreen(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -90,6 +91,71 @@ func TestInterrupted(t *testing.T) {
 	cancel()
 	if err := <-done; !errors.Is(err, context.Canceled) || !s.echoes() {
 		t.Errorf("%v; it echoes: %v", err, s.echoes())
+	}
+}
+
+// promptWatcher is an output that calls onPrompt when the first text appears.
+type promptWatcher struct{ onPrompt func() }
+
+func (w promptWatcher) Write(b []byte) (int, error) {
+	w.onPrompt()
+	return len(b), nil
+}
+
+// answerSecret types keys as soon as the prompt for a secret appears, as a program would, and returns the answer.
+func (s *screen) answerSecret(keys string) (string, error) {
+	s.t.Helper()
+	terminal := s.terminal
+	terminal.Out = promptWatcher{sync.OnceFunc(func() {
+		if s.echoes() {
+			s.t.Error("the terminal still shows what is typed when the prompt appears")
+		}
+		s.types(keys)
+	})}
+	secret, err := terminal.Secret(s.t.Context(), "Token: ", "--token-file")
+	if !s.echoes() {
+		s.t.Errorf("after %q, the terminal hides what is typed", keys)
+	}
+	return secret, err
+}
+
+func TestKeysAtASecret(t *testing.T) {
+	for name, tc := range map[string]struct {
+		keys, want string
+		err        error
+	}{
+		"Enter":           {" hunter2 \r", "hunter2", nil},
+		"Backspace":       {"hunter3\x7f2\r", "hunter2", nil},
+		"Ctrl-U":          {"wrong\x15hunter2\r", "hunter2", nil},
+		"a marked paste":  {"\x1b[200~hunter2\r", "hunter2", nil},
+		"no-break spaces": {"hun\u00a0ter2\r", "hun\u00a0ter2", nil},
+		"Ctrl-C":          {"hun\x03", "", context.Canceled},
+		"Ctrl-D":          {"\x04", "", context.Canceled},
+	} {
+		if got, err := newScreen(t).answerSecret(tc.keys); got != tc.want || !errors.Is(err, tc.err) {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
+	}
+}
+
+// TestEndOfInputInAdvance: a program such as script(1) passes the end of its own input on at once.
+func TestEndOfInputInAdvance(t *testing.T) {
+	s := newScreen(t)
+	s.types("lb1\n\x04")
+	if _, err := s.terminal.Line(t.Context(), "Name: ", "--name"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.terminal.Secret(t.Context(), "Token: ", "--token-file"); !errors.Is(err, context.Canceled) || !s.echoes() {
+		t.Errorf("%v; it echoes: %v", err, s.echoes())
+	}
+}
+
+func TestAnswerThatIsPastedWithASecret(t *testing.T) {
+	s := newScreen(t)
+	secret, err1 := s.answerSecret("hunter2\rlb1\r")
+	name, err2 := s.terminal.Line(t.Context(), "Name: ", "--name")
+	if err := errors.Join(err1, err2); err != nil || secret != "hunter2" || name != "lb1" {
+		t.Errorf("%q, %q, %v", secret, name, err)
 	}
 }
 

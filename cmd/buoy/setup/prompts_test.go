@@ -107,11 +107,11 @@ func TestCodeIsAskedForAgain(t *testing.T) {
 	}
 }
 
-// TestTokenIsAskedForAgain: a token with an arrow key in it cannot be sent, and the answer is still hidden.
+// TestTokenIsAskedForAgain: a token with a zero-width space in it cannot be sent.
 func TestTokenIsAskedForAgain(t *testing.T) {
-	s, shown := answering(t, Options{}, "dop_v1_\x1b[A\n\x04")
+	s, shown := answering(t, Options{}, "dop_v1_\u200b\n\x04")
 	_, err := s.promptForToken(t.Context(), droplet(), "")
-	if want := "This token contains an invisible character (U+001B); remove it.\nPlease paste another one."; !errors.Is(err, context.Canceled) || !strings.Contains(shown.String(), want) {
+	if want := "This token contains an invisible character (U+200B); remove it.\nPlease paste another one."; !errors.Is(err, context.Canceled) || !strings.Contains(shown.String(), want) {
 		t.Errorf("%v, shown %q, want %q", err, shown, want)
 	}
 }
