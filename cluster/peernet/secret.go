@@ -44,7 +44,12 @@ func GenerateSecret() (string, error) {
 // replace a secret without interruption, add the new one as the second line on every node, then make it the first
 // line on every node, and then remove the old one. Errors wrap a [*textfile.Error].
 func ParseSecrets(data []byte) (Secrets, error) {
-	return parseSecrets(textfile.Private{Name: "cluster secret"}, textfile.Decode(data))
+	file := textfile.Private{Name: "cluster secret"}
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return Secrets{}, file.RefuseEncoding(err)
+	}
+	return parseSecrets(file, text)
 }
 
 // LoadSecrets reads the secrets from a file that only this user or root can read. See ParseSecrets.

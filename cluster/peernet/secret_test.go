@@ -165,7 +165,7 @@ func FuzzParseSecrets(f *testing.F) {
 			if len(key) != secretBytes || isGuessable(key) {
 				t.Fatalf("key %d: %d bytes or weak", i, len(key))
 			}
-			if !strings.Contains(textfile.Decode(data), b64(key)) {
+			if text, _ := textfile.Decode(data); !strings.Contains(text, b64(key)) {
 				t.Fatalf("key %d does not stand in the input", i)
 			}
 		}

@@ -1,11 +1,15 @@
 package textfile
 
 import (
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"strings"
 	"unicode"
-	"unicode/utf16"
+
+	encodings "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
 // normalizer replaces the line ends of Windows and of old Macs, and removes byte-order marks. A mark can also stand in the
@@ -13,29 +17,20 @@ import (
 var normalizer = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "")
 
 // Decode returns the text of a file in UTF-8, without byte-order marks and with lines that end with \n. The file may be
-// in UTF-16. Bytes in another encoding, such as Latin-1, stay as they are.
-func Decode(data []byte) string {
-	text := string(data)
-	if order := detectUTF16Order(text); order != nil {
-		units := make([]uint16, len(data)/2)
-		_, _ = binary.Decode(data, order, units) // cannot fail: units has the right size
-		text = string(utf16.Decode(units))
+// in UTF-16 if it begins with a byte-order mark. Bytes in another encoding, such as Latin-1, stay as they are. The error
+// neither names nor quotes the file.
+func Decode(data []byte) (string, error) {
+	text, _, err := transform.String(encodings.BOMOverride(transform.Nop), string(data))
+	if err != nil {
+		return "", err
 	}
-	return normalizer.Replace(text)
-}
-
-// detectUTF16Order returns the byte order of a text in UTF-16, or nil if the text is in another encoding. Without a
-// byte-order mark, the position of a zero byte shows the order: the files that buoy reads begin with an ASCII character.
-func detectUTF16Order(text string) binary.ByteOrder {
-	switch {
-	case len(text) < 2 || len(text)%2 != 0:
-		return nil
-	case strings.HasPrefix(text, "\xff\xfe") || (text[0] != 0 && text[1] == 0):
-		return binary.LittleEndian
-	case strings.HasPrefix(text, "\xfe\xff") || (text[0] == 0 && text[1] != 0):
-		return binary.BigEndian
+	// The files that buoy reads begin with an ASCII character, and one of its two bytes in UTF-16 is zero.
+	if strings.Contains(text[:min(len(text), 2)], "\x00") {
+		const problem = "has a zero byte on line 1, like UTF-16 without a byte-order mark; " +
+			"allowed: UTF-8, or UTF-16 with that mark"
+		return "", remedy.Add(errors.New(problem), "save it as UTF-8")
 	}
-	return nil
+	return normalizer.Replace(text), nil
 }
 
 // Lookalike describes the first character of text that is invisible or easily mistaken for another character. It returns ""

@@ -37,6 +37,12 @@ func (p Private) Errorf(cause error, problem string, args ...any) error {
 	return &Error{strings.TrimSpace(p.Name + " " + p.Path), fmt.Sprintf(problem, args...), cause}
 }
 
+// RefuseEncoding returns err, an error of Decode, as an error about the file that wraps an *Error.
+func (p Private) RefuseEncoding(err error) error {
+	fact, advice := remedy.Split(err)
+	return remedy.Add(p.Errorf(err, "%s", fact), "%s", advice)
+}
+
 // Read returns the text of the file, which is not empty. Each error wraps an *Error.
 func (p Private) Read() (string, error) {
 	f, info, err := openAnyKind(p.Path)
@@ -51,7 +57,10 @@ func (p Private) Read() (string, error) {
 	if err != nil {
 		return "", p.Errorf(err, "%v", WithoutPath(err))
 	}
-	text := Decode(data)
+	text, err := Decode(data)
+	if err != nil {
+		return "", p.RefuseEncoding(err)
+	}
 	if strings.TrimSpace(text) == "" {
 		return "", remedy.Add(p.Errorf(nil, "is empty"), "%s", p.Create)
 	}

@@ -114,11 +114,14 @@ func (s *source) expandFile(path string, depth int) error {
 
 func readFile(path string) (string, error) {
 	data, err := textfile.ReadArgument(path, textfile.MaxKeepalived)
-	text := textfile.Decode(data)
+	if err != nil {
+		return "", textfile.WithoutPath(err)
+	}
+	text, err := textfile.Decode(data)
 	if err == nil && strings.Contains(text, "\x00") {
 		err = errors.New("is not text; this is not a keepalived.conf")
 	}
-	return strings.ToValidUTF8(text, "?"), textfile.WithoutPath(err) // Comments may have another encoding.
+	return strings.ToValidUTF8(text, "?"), err // Comments may have another encoding.
 }
 
 // stripComment removes a comment, which begins with an unquoted and unescaped # or !. continued reports whether the line

@@ -256,6 +256,9 @@ func TestWindowsTextIsRead(t *testing.T) {
 		utf16 += string([]byte{byte(r), byte(r >> 8)})
 	}
 	mustParse(t, utf16)
+	if _, err := Parse("buoy.yaml", []byte(utf16[2:])); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
+		t.Errorf("UTF-16 without its mark: %v", err)
+	}
 }
 
 func TestWarnings(t *testing.T) {

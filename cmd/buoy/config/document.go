@@ -90,7 +90,11 @@ func (d *document) buildError() error {
 // parseYAML parses data and returns its top-level mapping. If there is no such mapping, it records a problem and returns
 // nil.
 func (d *document) parseYAML(data []byte) *ast.MappingNode {
-	text := textfile.Decode(data)
+	text, err := textfile.Decode(data)
+	if err != nil {
+		d.addProblem(nil, "%v", err)
+		return nil
+	}
 	d.lines = strings.Split(text, "\n")
 	if i := slices.IndexFunc(d.lines, func(line string) bool { return !utf8.ValidString(line) }); i >= 0 {
 		d.addProblem(nil, "is not UTF-8 text, first on line %d; save it as UTF-8", i+1)

@@ -58,7 +58,8 @@ func (c *Config) AddPair() (string, error) {
 // editSource applies edit to the text of c, and parses the result.
 func (c *Config) editSource(edit func(source) source) (*Config, error) {
 	plain, hasMark := strings.CutPrefix(c.Source, byteOrderMark)
-	if strings.ReplaceAll(plain, "\r\n", "\n") != textfile.Decode([]byte(c.Source)) {
+	decoded, err := textfile.Decode([]byte(c.Source))
+	if err != nil || strings.ReplaceAll(plain, "\r\n", "\n") != decoded {
 		return nil, ErrLayout // The parser's positions refer to a decoded text, as with a file in UTF-16.
 	}
 	text := edit(source(plain))

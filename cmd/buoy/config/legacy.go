@@ -33,7 +33,10 @@ func parseToken(data []byte) (string, error) {
 	var old struct {
 		Token string `yaml:"apiToken"`
 	}
-	text := textfile.Decode(data)
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return "", err
+	}
 	if _, tooDeep := tokenizeWithLimits(text); tooDeep != nil {
 		return "", fmt.Errorf(unexpectedTextFormat, tooDeep.Position.Line)
 	}

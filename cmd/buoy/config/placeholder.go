@@ -38,7 +38,7 @@ var keepalivedConf = regexp.MustCompile(`(?m)^\s*(@\S+\s+)?(global_defs|authenti
 // rejectKeepalivedConf returns an error if data is a keepalived.conf. Unlike a YAML error, this error does not quote the
 // text, which may contain a password.
 func rejectKeepalivedConf(data []byte) error {
-	if keepalivedConf.MatchString(textfile.Decode(data)) {
+	if text, err := textfile.Decode(data); err == nil && keepalivedConf.MatchString(text) {
 		return errors.New("is a keepalived.conf; translate it with: buoy convert FILE")
 	}
 	return nil

@@ -97,14 +97,22 @@ func (s *Setup) readSecret(path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	var text []byte
+	var data []byte
 	var err error
 	if path == "-" {
-		text, err = textfile.ReadAll(s.Terminal.In, "standard input", textfile.MaxSecret)
+		path = "standard input"
+		data, err = textfile.ReadAll(s.Terminal.In, path, textfile.MaxSecret)
 	} else {
-		text, err = textfile.ReadArgument(path, textfile.MaxSecret)
+		data, err = textfile.ReadArgument(path, textfile.MaxSecret)
 	}
-	return strings.TrimSpace(textfile.Decode(text)), err
+	if err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
+	}
+	return strings.TrimSpace(text), nil
 }
 
 // tryToken returns the token's account with its addresses, or a tokenError if the cloud refuses the token.

@@ -123,9 +123,13 @@ func readScript(path string, program bool) (string, error) {
 		return "", err
 	}
 	data, err := textfile.Read(path, textfile.MaxKeepalived)
-	text := textfile.Decode(data)
-	if err != nil || strings.Contains(text, "\x00") || (!program && !strings.HasPrefix(text, "#!")) {
+	if err != nil {
 		return "", err
+	}
+	text, err := textfile.Decode(data)
+	isText := err == nil && !strings.Contains(text, "\x00")
+	if !isText || (!program && !strings.HasPrefix(text, "#!")) {
+		return "", nil
 	}
 	return scriptCommentPattern.ReplaceAllString(text, ""), nil
 }
