@@ -9,7 +9,7 @@
 // The leader is usually the holder of the address, but not always. GET /master says whether this node is the holder.
 //
 // To run the daemon inside your own program, import cmd/buoy/config and cmd/buoy/daemon. Such a node forms a cluster with stock
-// daemons, and the buoy command can control it. Those two packages may change between releases, so pin buoy's version.
+// daemons, and the buoy command can control it. Of those two packages, only the names in this example stay compatible.
 //
 //	log := daemon.NewLogQueue(os.Stderr)
 //	defer log.Close()
@@ -25,9 +25,11 @@
 //
 // # Names for other programs
 //
-// A program that embeds a node needs these names:
+// A program that embeds a node needs these names. They stay compatible with the previous release (see docs/upgrading.md), as do
+// the other names that this comment and the Example functions of buoy's packages show:
 //
-//   - Here: [Open], [Config], [Timing], [Peers], [Claimer], [Comparer], [Policy], [Node], the errors and the constants.
+//   - Here: [Open], [Config], [Timing], [Peers], [Claimer], [Guard], [Comparer], [Policy], [Node], the errors and the
+//     constants.
 //   - In datadir: Open, Memory, and the methods ServerID and Close of Dir. Recover rebuilds a cluster that has lost its majority.
 //   - In peernet: the secrets, Identity, Listen, Port, Transport, ConnContext and PeerIDFromContext.
 //   - In membership: Peers, and the methods Init, Join, Leave, SetRemoveAfter, Admit, IsMember, AllowsRaft and AllowsRequests of
@@ -35,9 +37,9 @@
 //   - In outside, only if the node is to probe the client path or to be part of a pair: Options and the types of its fields,
 //     OpenLinux, NewComparer and its options.
 //
-// All other names below cluster are exported only because buoy's own packages need them. That includes the whole of election,
-// events, replica and ticket, and the methods IsPair, Leaderless, MembersChanged, Placement and SetState of Node, which package
-// membership calls. Such names stay compatible too (see docs/upgrading.md), but are not designed for use on their own.
+// All other names are exported only because buoy's own packages need them, and may change in any release. That includes the
+// whole of election, events, replica and ticket, and the methods IsPair, Leaderless, MembersChanged, Placement and SetState of
+// Node, which package membership calls.
 //
 // # What an embedder must supply
 //
@@ -50,6 +52,8 @@
 //   - Peers: see the next section.
 //   - On a balancer: FloatingIPs and Claimer, which is usually assigner.New(provider, logger). Set Local if the provider is an
 //     assigner.Local, and MaxPerInstance if its cloud limits the addresses of a machine.
+//   - With the provider layer2: Guard, if the node is to keep its addresses without a majority. Also have the provider report
+//     each lapse to [Node.NoteLapse], or the node notices it later, and counts it as a drift.
 //
 // After Open, pass Node.Members.AllowsRaft to port.AllowRaft, and [Node.PeerGone] to port.OnLastStreamClosed. Start answering
 // the other members, and call [Node.Run]. To form a cluster, call Members.Init on the first node and Members.Join on the
@@ -92,7 +96,7 @@
 //
 // [Node.Status] returns a type of internal/view. Another module can read its fields, call its methods and encode it as JSON,
 // but cannot name the type, for example in a function's signature. For the same reason it cannot write a function for
-// Config.Warnings.
+// Config.Warnings. Only the JSON of the status stays compatible.
 //
 // buoy's HTTP API is internal too. So the buoy command cannot control a node from [Open], and such a node cannot share a cluster
 // with buoy's daemons, unless the embedder reimplements that API.

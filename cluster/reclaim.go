@@ -16,8 +16,8 @@ const (
 	reclaimFromKeepalived reclaimCause = "keepalived"
 )
 
-// NoteLapse tells the node that its provider has given up ip, which it had claimed in term. Pass it to layer2 as
-// Options.OnLapse. The node claims the address again as soon as it may, and counts no drift.
+// NoteLapse tells the node that its provider has given up ip, which it had claimed in term. Call it from
+// layer2.Options.OnLapse. The node claims the address again as soon as it may, and counts no drift.
 func (n *Node) NoteLapse(ip netip.Addr, term uint64) {
 	n.postToLoop(func(l *loop) {
 		if l.lead == nil || l.lead.term != term {

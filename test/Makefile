@@ -5,7 +5,7 @@ SHELL := /usr/bin/env -C .. /bin/bash
 MAKEFLAGS += --no-print-directory
 include ../.ci/settings.mk
 
-.PHONY: tools race norace e2e sim fuzz aws machines lab measure apidiff vulncheck reproducible
+.PHONY: tools race norace e2e sim fuzz aws machines lab measure embedder vulncheck reproducible
 
 # Each test says in its first line which suite it belongs to; see testutil/when.go. The gate sets this variable to "gate".
 export BUOY_TESTS ?= release
@@ -86,9 +86,9 @@ measure: ## measure a table of docs/benchmarks.md (root, an idle machine; TABLE=
 	$(BUILD_LAB)
 	VERSION=$(VERSION) test/measure '$(TABLE)' $(ARGS)
 
-apidiff: ## check that programs which import the Go packages of earlier releases still compile
-	@.ci/tool apidiff
-	.ci/apidiff
+embedder: ## compile a program of another module that uses each promised Go name
+	@.ci/need go
+	go build -C test/embedder -trimpath -buildvcs=false -o /dev/null .
 
 vulncheck: ## look for known vulnerabilities in the code that buoy calls (asks vuln.go.dev)
 	@.ci/tool govulncheck

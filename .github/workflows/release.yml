@@ -22,7 +22,7 @@ jobs:
       fail-fast: false
       matrix:
         # All parts but aws, which needs micromamba. vulncheck runs below, with the Go that builds the packages.
-        part: [docker, race, e2e, sim, apidiff, reproducible, fuzz, systemd, migration, recipes, containers, histories, lab, outside, mutants]
+        part: [docker, race, e2e, sim, reproducible, fuzz, systemd, migration, recipes, containers, histories, lab, outside, mutants]
     steps:
       - uses: actions/checkout@v6
         with:
