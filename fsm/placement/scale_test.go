@@ -29,7 +29,7 @@ func newLargeView(portCount int) View {
 			}
 		}
 		view.Members = append(view.Members, Candidate{
-			Member: fsm.Member{ID: id(i), Name: id(i), Address: fmt.Sprintf("10.0.0.%d:7400", i), Role: fsm.RoleBalancer, Priority: 100, Generation: fsm.Generation},
+			Member: fsm.Member{ID: id(i), Name: id(i), Address: fmt.Sprintf("10.0.0.%d:7400", i), Role: fsm.RoleBalancer, Priority: 100},
 			Report: &fsm.Report{Health: fsm.HealthOK, Priority: 100, Outside: o, Service: &fsm.Service{Backends: backends, SoftWeight: -20}},
 			Voter:  true, Reachable: true, CaughtUp: true,
 		})

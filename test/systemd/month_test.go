@@ -105,10 +105,11 @@ func (s *scene) month() (rows []row) {
 func (s *scene) installNewestRelease() {
 	s.t.Helper()
 	deb := packPreviousRelease(s.t, "released.deb")
+	const install = "apt install -y --allow-downgrades -o Dpkg::Options::=--force-confold ./released.deb"
+	goBack := operation{name: "back to " + releases.Newest, do: replacesDaemon(install), ends: true}
 	for _, m := range s.machines {
 		m.copyToHome(deb)
-		m.runAndAwaitRestart("buoy", "apt install -y --allow-downgrades -o Dpkg::Options::=--force-confold ./released.deb")
-		s.rest("the release " + releases.Newest + " on " + m.name)
+		s.t.Logf("%+v", s.measure(goBack, m))
 	}
 }
 
