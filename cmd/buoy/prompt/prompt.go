@@ -3,13 +3,17 @@
 package prompt
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
+	"time"
 
+	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 )
 
@@ -62,82 +66,71 @@ func (t Terminal) Line(ctx context.Context, prompt, missing string) (string, err
 		return "", &UnansweredError{missing}
 	}
 	fmt.Fprint(t.Out, prompt)
-	line, err := awaitAnswer(ctx, func() (string, error) { return readLine(t.In) })
+	// A terminal returns at most one line for each read, so the buffer never takes the answer to the next question.
+	pending := startReading(func() ([]byte, error) { return bufio.NewReader(t.In).ReadBytes('\n') })
+	line, err := awaitAnswer(ctx, pending)
 	if err != nil { // Ctrl-C or Ctrl-D
 		fmt.Fprintln(t.Out)
 	}
 	return line, err
 }
 
-// Secret asks for a line, and does not show it while the person types it.
-//
-// It uses the ReadPassword of a term.Terminal. The function term.ReadPassword would ignore Ctrl-D, and would turn the echo
-// off only after the prompt has appeared.
+// Secret asks for a line, and does not show it while the person types it. Only Ctrl-C cancels this question, because
+// term.ReadPassword ignores Ctrl-D.
 func (t Terminal) Secret(ctx context.Context, prompt, missing string) (string, error) {
 	if !t.IsTerminal() {
 		return "", &UnansweredError{missing}
 	}
 	fd := int(t.In.(*os.File).Fd())
-	before, err := term.MakeRaw(fd)
+	before, err := term.GetState(fd)
 	if err != nil {
 		return "", fmt.Errorf("ask: %w", err)
 	}
-	fmt.Fprint(t.Out, prompt)
-	editor := term.NewTerminal(keyboard{t.In}, "")
-	line, err := awaitAnswer(ctx, func() (string, error) { return editor.ReadPassword("") })
-	if errors.Is(err, term.ErrPasteIndicator) { // The line is valid, and has been pasted.
-		err = nil
+	pending := startReading(func() ([]byte, error) { return term.ReadPassword(fd) })
+	// A program may answer as soon as it sees the prompt, so the echo must be off by then.
+	for hasEcho(fd) && len(pending) == 0 {
+		time.Sleep(time.Millisecond)
 	}
-	err = errors.Join(err, term.Restore(fd, before))
+	fmt.Fprint(t.Out, prompt)
+	line, err := awaitAnswer(ctx, pending)
 	fmt.Fprintln(t.Out) // The terminal has not shown the Enter.
-	return line, err
+	// After Ctrl-C, ReadPassword is still waiting, and has not restored the terminal.
+	return line, errors.Join(err, term.Restore(fd, before))
 }
 
-// awaitAnswer returns the line that read returns, without spaces at its ends. The end of the input counts as a cancellation.
-// A read from a terminal cannot be interrupted. So if ctx ends first, read stays blocked until the program exits.
-func awaitAnswer(ctx context.Context, read func() (string, error)) (string, error) {
-	if ctx.Err() != nil {
-		return "", ctx.Err()
-	}
-	var line string
-	done := make(chan error, 1)
+// hasEcho reports whether the terminal fd shows what is typed.
+func hasEcho(fd int) bool {
+	state, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+	return err == nil && state.Lflag&unix.ECHO != 0
+}
+
+// answer is the result of reading a line.
+type answer struct {
+	line []byte
+	err  error
+}
+
+// startReading calls read in the background. A read from a terminal cannot be interrupted, so the goroutine of a
+// cancelled question ends with the program.
+func startReading(read func() ([]byte, error)) <-chan answer {
+	pending := make(chan answer, 1)
 	go func() {
-		var err error
-		line, err = read()
-		done <- err
+		line, err := read()
+		pending <- answer{line, err}
 	}()
+	return pending
+}
+
+// awaitAnswer returns the pending line without spaces at its ends. The end of the input counts as a cancellation.
+func awaitAnswer(ctx context.Context, pending <-chan answer) (string, error) {
 	select {
 	case <-ctx.Done():
 		return "", ctx.Err()
-	case err := <-done:
-		if errors.Is(err, io.EOF) {
+	case got := <-pending:
+		if errors.Is(got.err, io.EOF) {
 			return "", context.Canceled
 		}
-		return strings.TrimSpace(line), err
-	}
-}
-
-// keyboard is a terminal's input for a term.Terminal. It shows nothing.
-type keyboard struct{ in io.Reader }
-
-// Read reads one byte, because what follows a line is the answer to the next question.
-func (k keyboard) Read(b []byte) (int, error) {
-	n, err := k.in.Read(b[:min(len(b), 1)])
-	if n == 1 && b[0] == 0 { // Linux makes this of a Ctrl-D that was typed before the terminal was in raw mode.
-		return 0, io.EOF
-	}
-	return n, err
-}
-
-func (keyboard) Write(b []byte) (int, error) { return len(b), nil }
-
-// readLine reads one line from in, and nothing after it. A line that was pasted together with a secret ends with \r,
-// because the terminal was in raw mode then.
-func readLine(in io.Reader) (string, error) {
-	var line []byte
-	for b := make([]byte, 1); ; line = append(line, b[0]) {
-		if _, err := io.ReadFull(in, b); err != nil || b[0] == '\n' || b[0] == '\r' {
-			return string(line), err
-		}
+		// The context counts even if a line was typed in advance.
+		return strings.TrimSpace(string(got.line)), cmp.Or(ctx.Err(), got.err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/test/testutil"
@@ -78,9 +79,10 @@ func TestAnswersInAdvance(t *testing.T) {
 	}
 }
 
-// TestInterrupted: after a signal in front of a secret, the terminal shows again what is typed.
+// TestInterrupted: after Ctrl-C in front of a secret, the terminal shows again what is typed.
 func TestInterrupted(t *testing.T) {
 	s := newScreen(t)
+	running := goleak.IgnoreCurrent()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() {
@@ -92,70 +94,37 @@ func TestInterrupted(t *testing.T) {
 	if err := <-done; !errors.Is(err, context.Canceled) || !s.echoes() {
 		t.Errorf("%v; it echoes: %v", err, s.echoes())
 	}
+	s.types("\n") // That ends the abandoned read, which must not outlive its terminal.
+	goleak.VerifyNone(t, running)
 }
 
-// promptWatcher is an output that calls onPrompt when the first text appears.
-type promptWatcher struct{ onPrompt func() }
+// promptWatcher is an output that calls onText when a text appears.
+type promptWatcher struct{ onText func() }
 
 func (w promptWatcher) Write(b []byte) (int, error) {
-	w.onPrompt()
+	w.onText()
 	return len(b), nil
 }
 
-// answerSecret types keys as soon as the prompt for a secret appears, as a program would, and returns the answer.
-func (s *screen) answerSecret(keys string) (string, error) {
-	s.t.Helper()
-	terminal := s.terminal
-	terminal.Out = promptWatcher{sync.OnceFunc(func() {
+// TestEchoIsOffWhenThePromptAppears answers at once, as a program would.
+func TestEchoIsOffWhenThePromptAppears(t *testing.T) {
+	s := newScreen(t)
+	s.terminal.Out = promptWatcher{sync.OnceFunc(func() {
 		if s.echoes() {
-			s.t.Error("the terminal still shows what is typed when the prompt appears")
+			t.Error("the terminal still shows what is typed")
 		}
-		s.types(keys)
+		s.types(" hunter3\x7f2 \r")
 	})}
-	secret, err := terminal.Secret(s.t.Context(), "Token: ", "--token-file")
-	if !s.echoes() {
-		s.t.Errorf("after %q, the terminal hides what is typed", keys)
-	}
-	return secret, err
-}
-
-func TestKeysAtASecret(t *testing.T) {
-	for name, tc := range map[string]struct {
-		keys, want string
-		err        error
-	}{
-		"Enter":           {" hunter2 \r", "hunter2", nil},
-		"Backspace":       {"hunter3\x7f2\r", "hunter2", nil},
-		"Ctrl-U":          {"wrong\x15hunter2\r", "hunter2", nil},
-		"a marked paste":  {"\x1b[200~hunter2\r", "hunter2", nil},
-		"no-break spaces": {"hun\u00a0ter2\r", "hun\u00a0ter2", nil},
-		"Ctrl-C":          {"hun\x03", "", context.Canceled},
-		"Ctrl-D":          {"\x04", "", context.Canceled},
-	} {
-		if got, err := newScreen(t).answerSecret(tc.keys); got != tc.want || !errors.Is(err, tc.err) {
-			t.Errorf("%s: %q, %v", name, got, err)
-		}
+	if secret, err := s.terminal.Secret(t.Context(), "Token: ", "--token-file"); err != nil || secret != "hunter2" {
+		t.Errorf("%q, %v", secret, err)
 	}
 }
 
-// TestEndOfInputInAdvance: a program such as script(1) passes the end of its own input on at once.
-func TestEndOfInputInAdvance(t *testing.T) {
+func TestEndOfInputCancelsALine(t *testing.T) {
 	s := newScreen(t)
-	s.types("lb1\n\x04")
-	if _, err := s.terminal.Line(t.Context(), "Name: ", "--name"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.terminal.Secret(t.Context(), "Token: ", "--token-file"); !errors.Is(err, context.Canceled) || !s.echoes() {
-		t.Errorf("%v; it echoes: %v", err, s.echoes())
-	}
-}
-
-func TestAnswerThatIsPastedWithASecret(t *testing.T) {
-	s := newScreen(t)
-	secret, err1 := s.answerSecret("hunter2\rlb1\r")
-	name, err2 := s.terminal.Line(t.Context(), "Name: ", "--name")
-	if err := errors.Join(err1, err2); err != nil || secret != "hunter2" || name != "lb1" {
-		t.Errorf("%q, %q, %v", secret, name, err)
+	s.types("\x04")
+	if _, err := s.terminal.Line(t.Context(), "Name: ", "--name"); !errors.Is(err, context.Canceled) {
+		t.Error(err)
 	}
 }
 

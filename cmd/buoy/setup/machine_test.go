@@ -268,7 +268,7 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 	if typed != "" {
 		keyboard, terminal := testutil.Terminal(f.t)
 		s.Terminal.In = terminal
-		if _, err := keyboard.WriteString(typed + "\x04"); err != nil { // One question too many ends the run.
+		if _, err := keyboard.WriteString(typed + "\x04"); err != nil { // One visible question too many ends the run.
 			f.t.Fatal(err)
 		}
 	}

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"context"
-	"errors"
 	"net/http/httptest"
 	"net/netip"
 	"os"
@@ -107,27 +106,33 @@ func TestCodeIsAskedForAgain(t *testing.T) {
 	}
 }
 
-// TestTokenIsAskedForAgain: a token with a zero-width space in it cannot be sent.
+// TestTokenIsAskedForAgain: a token with an arrow key in it cannot be sent, and the answer is still hidden.
 func TestTokenIsAskedForAgain(t *testing.T) {
-	s, shown := answering(t, Options{}, "dop_v1_\u200b\n\x04")
-	_, err := s.promptForToken(t.Context(), droplet(), "")
-	if want := "This token contains an invisible character (U+200B); remove it.\nPlease paste another one."; !errors.Is(err, context.Canceled) || !strings.Contains(shown.String(), want) {
+	s, shown := answering(t, Options{}, "dop_v1_\x1b[A\ndop_v1_good\n")
+	_, err := s.promptForToken(t.Context(), dropletInFakeCloud(t), "")
+	if want := "This token contains an invisible character (U+001B); remove it.\nPlease paste another one."; err != nil || !strings.Contains(shown.String(), want) {
 		t.Errorf("%v, shown %q, want %q", err, shown, want)
 	}
 }
 
-// TestRefusedTokenIsReplaced: the file of an earlier run may have a token that was revoked since.
-func TestRefusedTokenIsReplaced(t *testing.T) {
+// dropletInFakeCloud returns a machine whose cloud accepts the token dop_v1_good.
+func dropletInFakeCloud(t *testing.T) *machineFacts {
 	cloud := dotest.New(dotest.Options{})
-	defer cloud.Close()
+	t.Cleanup(cloud.Close)
 	cloud.AddToken("web", "dop_v1_good", dotest.AssignScopes()...)
 	cloud.AddDroplet(dotest.Droplet{ID: 101, Name: "lb1", Region: "nyc3"})
 	api, metadata := httptest.NewServer(cloud.API()), httptest.NewServer(cloud.Metadata(101))
-	defer api.Close()
-	defer metadata.Close()
-	s, _ := answering(t, Options{}, "dop_v1_good\n")
+	t.Cleanup(api.Close)
+	t.Cleanup(metadata.Close)
 	m := droplet()
 	m.config = &config.Config{Provider: config.Provider{Cloud: &config.Cloud{APIURL: api.URL, MetadataURL: metadata.URL, Instance: "101"}}}
+	return m
+}
+
+// TestRefusedTokenIsReplaced: the file of an earlier run may have a token that was revoked since.
+func TestRefusedTokenIsReplaced(t *testing.T) {
+	s, _ := answering(t, Options{}, "dop_v1_good\n")
+	m := dropletInFakeCloud(t)
 	for old, want := range map[string]int{"dop_v1_revoked\n": 1, "dop_v1_good\n": 0} {
 		if err := os.WriteFile(s.pathBesideConfig("do-token"), []byte(old), 0o600); err != nil {
 			t.Fatal(err)
