@@ -1,6 +1,7 @@
 package textfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -29,6 +30,10 @@ func Decode(data []byte) (string, error) {
 		const problem = "has a zero byte on line 1, like UTF-16 without a byte-order mark; " +
 			"allowed: UTF-8, or UTF-16 with that mark"
 		return "", remedy.Add(errors.New(problem), "save it as UTF-8")
+	}
+	isUTF16 := bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff"))
+	if isUTF16 && len(data)%2 != 0 { // Perhaps "echo >>" has added to the file. The decoder would accept that.
+		return "", remedy.Add(errors.New("is in UTF-16, but ends with half a character"), "save it as UTF-8")
 	}
 	return normalizer.Replace(text), nil
 }

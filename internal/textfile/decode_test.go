@@ -18,7 +18,6 @@ func TestDecode(t *testing.T) {
 		"Windows":              {"a\r\n\r\nb\r\n", "a\n\nb\n"},
 		"old Mac":              {"a\rb\r", "a\nb\n"},
 		"Latin-1":              {"a: \xfc\n", "a: \xfc\n"},
-		"UTF-16 that is cut":   {"\xff\xfea\x00b", "a\ufffd"},
 		"Latin-1 after a mark": {"\xef\xbb\xbfa: \xfc\n", "a: \xfc\n"},
 		"a later zero byte":    {"# a\x00\n", "# a\x00\n"},
 	} {
@@ -28,12 +27,13 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-func TestDecodeRefusesUTF16WithoutItsMark(t *testing.T) {
+func TestDecodeRefusesUTF16ThatIsUnmarkedOrCut(t *testing.T) {
 	for name, file := range map[string]string{
-		"little-endian": "a\x00\n\x00",
-		"big-endian":    "\x00a\x00\n",
-		"cut":           "a\x00b",
-		"UTF-32":        "\xff\xfe\x00\x00a\x00\x00\x00",
+		"little-endian":   "a\x00\n\x00",
+		"big-endian":      "\x00a\x00\n",
+		"cut":             "a\x00b",
+		"marked, and cut": "\xff\xfea\x00b",
+		"UTF-32":          "\xff\xfe\x00\x00a\x00\x00\x00",
 	} {
 		if got, err := Decode([]byte(file)); err == nil || !strings.HasSuffix(err.Error(), "; save it as UTF-8") {
 			t.Errorf("%s: %q, %v", name, got, err)
