@@ -141,7 +141,9 @@ func compareReleases(t *testing.T, h history, n uint64) {
 func runWithPrevious(t *testing.T) {
 	overlay, err := variant.OverlayPrevious(t.Context(), "../..", t.TempDir(), variant.Embedding{
 		Below: "test/walk/previous", Ours: "test/walk/daemon",
-		Theirs: []string{"cluster", "fsm", "internal/diskspeed", "internal/keep", "internal/reclaim", "internal/view"},
+		Theirs: []string{
+			"cluster", "fsm", "internal/diskspeed", "internal/keep", "internal/reclaim", "internal/textfile", "internal/view",
+		},
 		Add: map[string]string{
 			"test/walk/register_test.go":                   registerPrevious,
 			"test/walk/previous/test/walk/daemon/guard.go": previousGuard,
