@@ -52,7 +52,7 @@ func newHealthyStatus(now time.Time, provider string) view.Status {
 	for i, state := range []view.MemberState{view.StateMaster, view.StateBackup, view.StateBackup} {
 		name := fmt.Sprintf("lb%d", i+1)
 		m := view.NewMember(fsm.Member{
-			ID:         name + "-x", Name: name, Address: fmt.Sprintf("10.0.0.%d:7400", i+1), Role: fsm.RoleBalancer, Priority: 110 - 5*i,
+			ID: name + "-x", Name: name, Address: fmt.Sprintf("10.0.0.%d:7400", i+1), Role: fsm.RoleBalancer, Priority: 110 - 5*i,
 			Provider: provider, ConfigDigest: s.Node.ConfigDigest,
 		}, &fsm.Report{Checks: []fsm.Check{{Name: "haproxy", Known: true, OK: true}}})
 		m.State = state
