@@ -3,8 +3,6 @@
 package prompt
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,17 +64,17 @@ func (t Terminal) Line(ctx context.Context, prompt, missing string) (string, err
 		return "", &UnansweredError{missing}
 	}
 	fmt.Fprint(t.Out, prompt)
-	// A terminal returns at most one line for each read, so the buffer never takes the answer to the next question.
-	pending := startReading(func() ([]byte, error) { return bufio.NewReader(t.In).ReadBytes('\n') })
-	line, err := awaitAnswer(ctx, pending)
+	line, err := readLine(ctx, t.In.(*os.File))
 	if err != nil { // Ctrl-C or Ctrl-D
 		fmt.Fprintln(t.Out)
 	}
-	return line, err
+	return strings.TrimSpace(line), err
 }
 
-// Secret asks for a line, and does not show it while the person types it. Only Ctrl-C cancels this question, because
-// term.ReadPassword ignores Ctrl-D.
+// Secret asks for a line, and does not show it while the person types it.
+//
+// term.ReadPassword has no context, so the goroutine of a cancelled question ends only with the program. It also ignores
+// the end of the input: Ctrl-D does not cancel the question, and neither does a hang-up whose SIGHUP is ignored.
 func (t Terminal) Secret(ctx context.Context, prompt, missing string) (string, error) {
 	if !t.IsTerminal() {
 		return "", &UnansweredError{missing}
@@ -86,16 +84,25 @@ func (t Terminal) Secret(ctx context.Context, prompt, missing string) (string, e
 	if err != nil {
 		return "", fmt.Errorf("ask: %w", err)
 	}
-	pending := startReading(func() ([]byte, error) { return term.ReadPassword(fd) })
+	var line []byte
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		line, err = term.ReadPassword(fd)
+		done <- err
+	}()
 	// A program may answer as soon as it sees the prompt, so the echo must be off by then.
-	for hasEcho(fd) && len(pending) == 0 {
+	for hasEcho(fd) && len(done) == 0 {
 		time.Sleep(time.Millisecond)
 	}
 	fmt.Fprint(t.Out, prompt)
-	line, err := awaitAnswer(ctx, pending)
-	fmt.Fprintln(t.Out) // The terminal has not shown the Enter.
-	// After Ctrl-C, ReadPassword is still waiting, and has not restored the terminal.
-	return line, errors.Join(err, term.Restore(fd, before))
+	defer fmt.Fprintln(t.Out) // The terminal does not show the Enter.
+	select {
+	case err := <-done:
+		return strings.TrimSpace(string(line)), err
+	case <-ctx.Done(): // ReadPassword is still waiting, and has not restored the terminal.
+		return "", errors.Join(ctx.Err(), term.Restore(fd, before))
+	}
 }
 
 // hasEcho reports whether the terminal fd shows what is typed.
@@ -104,33 +111,33 @@ func hasEcho(fd int) bool {
 	return err == nil && state.Lflag&unix.ECHO != 0
 }
 
-// answer is the result of reading a line.
-type answer struct {
-	line []byte
-	err  error
-}
+// pollInterval is how often a waiting question tests whether its context has ended.
+const pollInterval = 50 * time.Millisecond
 
-// startReading calls read in the background. A read from a terminal cannot be interrupted, so the goroutine of a
-// cancelled question ends with the program.
-func startReading(read func() ([]byte, error)) <-chan answer {
-	pending := make(chan answer, 1)
-	go func() {
-		line, err := read()
-		pending <- answer{line, err}
-	}()
-	return pending
-}
-
-// awaitAnswer returns the pending line without spaces at its ends. The end of the input counts as a cancellation.
-func awaitAnswer(ctx context.Context, pending <-chan answer) (string, error) {
-	select {
-	case <-ctx.Done():
-		return "", ctx.Err()
-	case got := <-pending:
-		if errors.Is(got.err, io.EOF) {
-			return "", context.Canceled
+// readLine reads one line from in. It reads byte by byte, because what follows the line is the answer to the next question.
+// It polls first, because a read would stop a background job, which could then not act on SIGTERM.
+func readLine(ctx context.Context, in *os.File) (string, error) {
+	var line []byte
+	wanted := []unix.PollFd{{Fd: int32(in.Fd()), Events: unix.POLLIN}}
+	b := make([]byte, 1)
+	for {
+		ready, err := unix.Poll(wanted, int(pollInterval/time.Millisecond))
+		if ctx.Err() != nil {
+			return "", ctx.Err()
 		}
-		// The context counts even if a line was typed in advance.
-		return strings.TrimSpace(string(got.line)), cmp.Or(ctx.Err(), got.err)
+		if ready == 0 || errors.Is(err, unix.EINTR) {
+			continue
+		}
+		n, err := in.Read(b)
+		switch {
+		case errors.Is(err, io.EOF):
+			return "", context.Canceled
+		case err != nil:
+			return "", err
+		case n > 0 && b[0] == '\n':
+			return string(line), nil
+		case n > 0:
+			line = append(line, b[0])
+		}
 	}
 }
