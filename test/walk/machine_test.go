@@ -206,7 +206,7 @@ func (m *machine) describeForDaemon() host.Machine {
 	if m.isBalancer() {
 		config.FloatingIPs, config.Provider = m.ips, p.newProvider()
 	}
-	if slices.Contains(m.keeping, m.member.Name) && !m.isPrevious {
+	if slices.Contains(m.keeping, m.member.Name) {
 		config.Guard = guard{p}
 	}
 	if m.provider == aws {
