@@ -25,8 +25,8 @@
 //
 // # Names for other programs
 //
-// A program that embeds a node needs these names. They stay compatible with the previous release (see docs/upgrading.md), as do
-// the other names that this comment and the Example functions of buoy's packages show:
+// A program that embeds a node needs these names. They stay compatible with the previous release (see
+// docs/upgrading.md), as do the other names that this comment and the Example functions of buoy's packages show:
 //
 //   - Here: [Open], [Config], [Timing], [Peers], [Claimer], [Guard], [Comparer], [Policy], [Node], the errors and the
 //     constants.
@@ -37,9 +37,9 @@
 //   - In outside, only if the node is to probe the client path or to be part of a pair: Options and the types of its fields,
 //     OpenLinux, NewComparer and its options.
 //
-// All other names are exported only because buoy's own packages need them, and may change in any release. That includes the
-// whole of election, events, replica and ticket, and the methods IsPair, Leaderless, MembersChanged, Placement and SetState of
-// Node, which package membership calls.
+// All other names are exported only because buoy's own packages need them, and may change in any release. That
+// includes the whole of election, events, replica and ticket, and the methods IsPair, Leaderless, MembersChanged,
+// Placement and SetState of Node, which package membership calls.
 //
 // # What an embedder must supply
 //
@@ -52,8 +52,8 @@
 //   - Peers: see the next section.
 //   - On a balancer: FloatingIPs and Claimer, which is usually assigner.New(provider, logger). Set Local if the provider is an
 //     assigner.Local, and MaxPerInstance if its cloud limits the addresses of a machine.
-//   - With the provider layer2: Guard, if the node is to keep its addresses without a majority. Also have the provider report
-//     each lapse to [Node.NoteLapse], or the node notices it later, and counts it as a drift.
+//   - With the provider layer2: Guard, if the node is to keep its addresses without a majority. Also have the provider
+//     report each lapse to [Node.NoteLapse], or the node notices it later, and counts it as a drift.
 //
 // After Open, pass Node.Members.AllowsRaft to port.AllowRaft, and [Node.PeerGone] to port.OnLastStreamClosed. Start answering
 // the other members, and call [Node.Run]. To form a cluster, call Members.Init on the first node and Members.Join on the

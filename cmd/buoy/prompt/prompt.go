@@ -73,8 +73,9 @@ func (t Terminal) Line(ctx context.Context, prompt, missing string) (string, err
 
 // Secret asks for a line, and does not show it while the person types it.
 //
-// term.ReadPassword has no context, so the goroutine of a cancelled question ends only with the program. It also ignores
-// the end of the input: Ctrl-D does not cancel the question, and neither does a hang-up whose SIGHUP is ignored.
+// term.ReadPassword has no context, so the goroutine of a cancelled question ends only with the program. It also
+// ignores the end of the input: Ctrl-D does not cancel the question, and neither does a hang-up whose SIGHUP is
+// ignored. On a terminal that another program has left non-blocking, it fails at once.
 func (t Terminal) Secret(ctx context.Context, prompt, missing string) (string, error) {
 	if !t.IsTerminal() {
 		return "", &UnansweredError{missing}
