@@ -18,8 +18,8 @@ import (
 var normalizer = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "")
 
 // Decode returns the text of a file in UTF-8, without byte-order marks and with lines that end with \n. The file may be
-// in UTF-16 if it begins with a byte-order mark. Bytes in another encoding, such as Latin-1, stay as they are. The error
-// neither names nor quotes the file.
+// in UTF-16 if it begins with a byte-order mark. Bytes in another encoding, such as Latin-1, stay as they are. The
+// error neither names nor quotes the file.
 func Decode(data []byte) (string, error) {
 	text, _, err := transform.String(encodings.BOMOverride(transform.Nop), string(data))
 	if err != nil {

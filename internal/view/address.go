@@ -124,7 +124,8 @@ type Transition struct {
 	Cause string `json:"cause,omitempty"`
 }
 
-// Explain returns why the address has moved, for people. A stored move may have a Cause that does not include the Reason.
+// Explain returns why the address has moved, for people. A stored move may have a Cause that does not include the
+// Reason.
 func (t Transition) Explain() string {
 	if t.Cause == "" || strings.HasPrefix(t.Cause, t.Reason) {
 		return cmp.Or(t.Cause, t.Reason)
