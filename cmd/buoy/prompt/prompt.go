@@ -75,14 +75,15 @@ func (t Terminal) Line(ctx context.Context, prompt, missing string) (string, err
 //
 // term.ReadPassword has no context, so the goroutine of a cancelled question ends only with the program. It also
 // ignores the end of the input: Ctrl-D does not cancel the question, and neither does a hang-up whose SIGHUP is
-// ignored. On a terminal that another program has left non-blocking, it fails at once.
+// ignored.
 func (t Terminal) Secret(ctx context.Context, prompt, missing string) (string, error) {
 	if !t.IsTerminal() {
 		return "", &UnansweredError{missing}
 	}
 	fd := int(t.In.(*os.File).Fd())
 	before, err := term.GetState(fd)
-	if err != nil {
+	// If another program has left the terminal non-blocking, ReadPassword would fail, and the secret would be shown.
+	if err := errors.Join(err, unix.SetNonblock(fd, false)); err != nil {
 		return "", fmt.Errorf("ask: %w", err)
 	}
 	var line []byte
@@ -93,7 +94,7 @@ func (t Terminal) Secret(ctx context.Context, prompt, missing string) (string, e
 		done <- err
 	}()
 	// A program may answer as soon as it sees the prompt, so the echo must be off by then.
-	for hasEcho(fd) && len(done) == 0 {
+	for deadline := time.Now().Add(time.Second); hasEcho(fd) && len(done) == 0 && time.Now().Before(deadline); {
 		time.Sleep(time.Millisecond)
 	}
 	fmt.Fprint(t.Out, prompt)

@@ -120,6 +120,24 @@ func TestEchoIsOffWhenThePromptAppears(t *testing.T) {
 	}
 }
 
+// TestSecretAtANonBlockingTerminal: if the question failed, the shell would show the secret that is pasted next.
+func TestSecretAtANonBlockingTerminal(t *testing.T) {
+	s := newScreen(t)
+	fd, err := unix.Dup(int(s.terminal.In.(*os.File).Fd()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	stdin := os.NewFile(uintptr(fd), "stdin") // Like the real one, it does not make the terminal blocking by itself.
+	defer stdin.Close()
+	if err := unix.SetNonblock(fd, true); err != nil {
+		t.Fatal(err)
+	}
+	s.terminal.In, s.terminal.Out = stdin, promptWatcher{sync.OnceFunc(func() { s.types("hunter2\n") })}
+	if secret, err := s.terminal.Secret(t.Context(), "Token: ", "--token-file"); err != nil || secret != "hunter2" {
+		t.Errorf("%q, %v", secret, err)
+	}
+}
+
 func TestEndOfInputCancelsALine(t *testing.T) {
 	s := newScreen(t)
 	s.types("\x04")
