@@ -52,12 +52,12 @@ func (c *Command) Check(ctx context.Context) Result {
 		go func() { _ = p.Stop() }() // Stop returns when the program has ended, or after 4 s
 		return Result{Cause: "timeout", TimedOut: true, Output: c.argv[0] + ": not finished within the timeout, killed"}
 	}
-	out := p.Output()
+	stdout, stderr := p.Output().Redact()
 	if p.Err == nil {
-		return Result{State: Healthy, Output: out.Stdout + "\n" + out.Stderr}
+		return Result{State: Healthy, Output: stdout + "\n" + stderr}
 	}
 	text := fmt.Sprintf("%s: %v", c.argv[0], p.Err)
-	if printed := formatOneLine(out.Stderr + "\n" + out.Stdout); printed != "" {
+	if printed := formatOneLine(stderr + "\n" + stdout); printed != "" {
 		text += ": " + printed
 	}
 	return Result{Cause: "failed", Output: text}

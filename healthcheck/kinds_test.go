@@ -201,7 +201,8 @@ func TestCommandResults(t *testing.T) {
 		{"no #! line", []string{plain}, HardFailure, plain + ` does not begin with "#!", so it cannot be started; write `},
 		{"a child keeps the output open", []string{"sh", "-c", "sleep 1 & echo left one"}, Healthy, "left one"},
 		{"no standard input", []string{"sh", "-c", "read x && exit 1; exit 0"}, Healthy, ""},
-		{"endless output", []string{"sh", "-c", "head -c 1000000 /dev/zero | tr '\\0' x"}, Healthy, strings.Repeat("x", 100)},
+		{"endless output", []string{"sh", "-c", "yes x | head -c 1000000 | tr '\\n' ' '"}, Healthy, strings.Repeat("x ", 100)},
+		{"a secret", []string{"sh", "-c", "echo token=hush refused; exit 1"}, HardFailure, "sh: exit status 1: token=[redacted] refused"},
 		{"control characters", []string{"printf", "a\\033[31mb\\r\\nc"}, Healthy, "a [31mb"},
 	} {
 		r := within(t, 20*time.Second, NewCommand(c.argv))

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/internal/proc"
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
@@ -95,7 +96,7 @@ func (p *Process) findPID() (int, error) {
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(data)))
 	if err != nil || pid <= 0 {
-		return 0, fmt.Errorf("pid file %s: found %q, want one number", p.pidFile, formatOneLine(string(data)))
+		return 0, fmt.Errorf("pid file %s: found %q, want one number", p.pidFile, formatOneLine(redact.Text(string(data))))
 	}
 	name := proc.Of(pid).Name()
 	exists := name != "" || unix.Kill(pid, 0) != unix.ESRCH

@@ -14,6 +14,7 @@ import (
 	"github.com/aws/smithy-go/aws-http-auth/credentials"
 
 	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
@@ -24,6 +25,8 @@ const (
 	urgentMargin = 10 * time.Second
 	// renewalInterval is the time between two tries to renew credentials that the API has not refused. The metadata service throttles.
 	renewalInterval = 10 * time.Second
+	// redactAfterExpiry is how long expired credentials are still redacted. AWS extends them during its own outages.
+	redactAfterExpiry = 24 * time.Hour
 
 	credentialsPath = "iam/security-credentials/"
 )
@@ -121,5 +124,6 @@ func (c *credentialCache) fetchKeys(ctx context.Context) (roleKeys, error) {
 			fmt.Errorf("the metadata service has no credentials for the role %s", role),
 			"let ec2.amazonaws.com assume that role; then detach the role from the instance, and attach it again")}
 	}
+	redact.RememberUntil(keys.Expiration.Add(redactAfterExpiry), keys.Secret, keys.Token)
 	return keys, nil
 }

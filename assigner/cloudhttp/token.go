@@ -12,6 +12,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
@@ -30,6 +31,7 @@ func LoadToken(path string) (string, error) {
 	if err := textfile.CheckToken(token); err != nil {
 		return "", file.Errorf(err, "%v", err)
 	}
+	redact.Remember(token)
 	return token, nil
 }
 

@@ -62,9 +62,11 @@ func (p *Provider) Holder(ctx context.Context, ip netip.Addr) (assigner.Holding,
 	if err != nil {
 		return assigner.Holding{}, err
 	}
-	name := strings.TrimSpace(out)
+	name := strings.TrimSpace(out.Stdout)
 	if len(strings.Fields(name)) > 1 || len(name) > 256 || oneline.Clean(name) != name {
-		return assigner.Holding{}, fmt.Errorf("%s printed %q: want one instance or nothing", p.options.Holder[0], shortenOutput(name))
+		stdout, _ := out.Redact()
+		return assigner.Holding{}, fmt.Errorf("%s printed %q: want one instance or nothing",
+			p.options.Holder[0], shortenOutput(stdout))
 	}
 	return assigner.Holding{Instance: name}, nil
 }

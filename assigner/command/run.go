@@ -16,16 +16,18 @@ import (
 // exitTempFail is EX_TEMPFAIL of sysexits.h.
 const exitTempFail = 75
 
-// runProgram runs a program and returns what it wrote to stdout. Unless check is nil, it is called right before the start.
-func (p *Provider) runProgram(ctx context.Context, argv []string, ip netip.Addr, check func() error) (string, error) {
+// runProgram runs a program and returns what it has printed. Unless check is nil, it is called right before the start.
+func (p *Provider) runProgram(
+	ctx context.Context, argv []string, ip netip.Addr, check func() error,
+) (out program.Output, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.options.Timeout, fmt.Errorf("not finished within %v", p.options.Timeout))
 	defer cancel()
 	if err := checkTrusted(argv[0]); err != nil {
-		return "", &assigner.Error{Class: assigner.Own, Op: "start " + argv[0], Err: err}
+		return out, &assigner.Error{Class: assigner.Own, Op: "start " + argv[0], Err: err}
 	}
 	if check != nil {
 		if err := check(); err != nil {
-			return "", &assigner.Error{Class: assigner.NoRight, Op: "start " + argv[0], Err: err}
+			return out, &assigner.Error{Class: assigner.NoRight, Op: "start " + argv[0], Err: err}
 		}
 	}
 	fill := strings.NewReplacer("{ip}", ip.String(), "{instance}", p.options.Instance)
@@ -33,16 +35,17 @@ func (p *Provider) runProgram(ctx context.Context, argv []string, ip netip.Addr,
 	for _, argument := range argv[1:] {
 		command = append(command, fill.Replace(argument))
 	}
-	out, err := program.Run(ctx, command, nil)
+	out, err = program.Run(ctx, command, nil)
 	switch {
 	case err == nil:
-		return out.Stdout, nil
+		return out, nil
 	case errors.Is(err, program.ErrNotStarted):
-		return "", assigner.Errorf(assigner.Own, "%s %w", argv[0], err)
+		return out, assigner.Errorf(assigner.Own, "%s %w", argv[0], err)
 	}
+	stdout, stderr := out.Redact()
 	p.options.Logger.Warn("program failed", "program", argv[0], "ip", ip, "error", err,
-		"stdout", oneline.Of(out.Stdout), "stderr", oneline.Of(out.Stderr))
-	return "", classifyFailure(ctx, argv[0], err, oneline.Of(out.Stderr+"\n"+out.Stdout))
+		"stdout", oneline.Of(stdout), "stderr", oneline.Of(stderr))
+	return out, classifyFailure(ctx, argv[0], err, oneline.Of(stderr+"\n"+stdout))
 }
 
 // classifyFailure returns the error for a program that has failed or was stopped. The class is Shared if the program was

@@ -5,8 +5,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
@@ -40,11 +42,21 @@ func LoadPKI(f PKI) (Secrets, error) {
 	if err != nil {
 		return Secrets{}, certFile.Errorf(err, "does not match tls.key_file %s: %v", f.KeyFile, err)
 	}
+	rememberKey(string(pem[2]))
 	own := &credentials{pki: true, roots: roots, leaf: &cert}
 	if err := own.checkOwnCertificate(certFile, f.CAFile); err != nil {
 		return Secrets{}, err
 	}
 	return Secrets{pki: func() *credentials { return own }}, nil
+}
+
+// rememberKey has each line of a key in PEM redacted from now on, except the lines that only mark its beginning and end.
+func rememberKey(pem string) {
+	for line := range strings.Lines(pem) {
+		if !strings.HasPrefix(line, "-----") {
+			redact.RememberLikely(line)
+		}
+	}
 }
 
 // checkOwnCertificate checks this node's certificate as the peers will, both as a server's and as a client's certificate.

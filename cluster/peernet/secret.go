@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
@@ -77,6 +78,7 @@ func parseSecrets(file textfile.Private, text string) (Secrets, error) {
 			return Secrets{}, remedy.Add(file.Errorf(nil, "line %d %s", i+1, problem),
 				"copy the file again from another member, or make a new secret for all members with: buoy keygen")
 		}
+		redact.Remember(line)
 		keys = append(keys, key)
 	}
 	if n := len(keys); n == 0 || n > maxSecrets {

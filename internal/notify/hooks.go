@@ -17,6 +17,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/program"
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
@@ -41,6 +42,9 @@ type Hook struct {
 	Key  string // its key in the configuration, below hooks
 	Argv []string
 }
+
+// DescribeCommand returns the program and its arguments for people, without secrets.
+func (h Hook) DescribeCommand() string { return redact.Text(fmt.Sprintf("%q", h.Argv)) }
 
 // List returns the configured hooks, Notify last.
 func (p Programs) List() []Hook {
@@ -255,7 +259,8 @@ func (h *Hooks) runHook(ctx context.Context, timeout time.Duration, hook Hook, e
 	defer cancel()
 	start := time.Now()
 	out, err := program.Run(ctx, hook.Argv, env)
-	output = oneline.Of(out.Stdout + "\n" + out.Stderr)
+	stdout, stderr := out.Redact()
+	output = oneline.Of(stdout + "\n" + stderr)
 	log = log.With("took", time.Since(start).Round(time.Millisecond), "output", output)
 	cause := context.Cause(ctx)
 	if errors.Is(cause, context.Canceled) {

@@ -95,7 +95,7 @@ func (a *Alerts) Warnings(node string) (warnings []view.Finding) {
 func (h *Hooks) Commands(e fsm.Event) (commands []string, err error) {
 	hooks, _ := h.selectHooks(e)
 	for _, hook := range hooks {
-		commands = append(commands, fmt.Sprintf("%s: %q", hook.Key, hook.Argv))
+		commands = append(commands, hook.Key+": "+hook.DescribeCommand())
 	}
 	if len(commands) == 0 {
 		err = fsm.Refusef("no program is configured for %s: see hooks in the configuration", e.State)

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
@@ -77,6 +78,7 @@ func parseMailURL(u *url.URL) (target, error) {
 	if err != nil {
 		return nil, err
 	}
+	redact.Remember(m.password)
 	m.redact = newRedactor(m.password, base64.StdEncoding.EncodeToString([]byte(m.password)),
 		base64.StdEncoding.EncodeToString([]byte("\x00"+m.user+"\x00"+m.password)))
 	return m, nil
@@ -169,6 +171,7 @@ func parseGenericURL(u *url.URL) (target, error) {
 		secrets = append(secrets, values...)
 	}
 	if password, ok := u.User.Password(); ok {
+		redact.Remember(password)
 		secrets = append(secrets, password, u.User.String())
 	}
 	return &webhook{name, to.String(), genericBody, newRedactor(secrets...)}, nil
@@ -178,14 +181,16 @@ func parseGenericURL(u *url.URL) (target, error) {
 const maxAnswer = 600
 
 // newRedactor returns a function that replaces secrets in the errors of servers and libraries, and makes each error one
-// printable line. Secrets of fewer than four bytes stay, because they would match other text.
+// printable line. Secrets of fewer than four bytes stay, because they would match other text. It also has the
+// secrets removed from the output of programs.
 func newRedactor(secrets ...string) func(error) error {
+	redact.RememberLikely(secrets...)
 	var pairs []string
 	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) })
 	for _, s := range secrets {
 		for _, form := range []string{s, url.QueryEscape(s), url.PathEscape(s)} {
 			if len(form) >= 4 {
-				pairs = append(pairs, form, "[redacted]")
+				pairs = append(pairs, form, redact.Placeholder)
 			}
 		}
 	}

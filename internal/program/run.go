@@ -7,22 +7,15 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"sync"
 	"syscall"
 	"time"
 )
 
-const (
-	// Grace is the time between SIGTERM and SIGKILL.
-	Grace     = 2 * time.Second
-	maxOutput = 4 << 10 // bytes kept of what a program prints
-)
+// Grace is the time between SIGTERM and SIGKILL.
+const Grace = 2 * time.Second
 
 // ErrNotStarted is wrapped by the error of a program that could not be started.
 var ErrNotStarted = errors.New("cannot be run")
-
-// Output holds the first 4 KiB of each output of a program.
-type Output struct{ Stdout, Stderr string }
 
 // errStuck is the error of a process that hangs in the kernel.
 var errStuck = errors.New("does not end after SIGKILL: it waits for a disk or a network file system")
@@ -115,27 +108,3 @@ func (p *Process) Stop() error {
 // Signal sends sig to the processes that are left in the process group. The kernel does not reuse the group's
 // number while one of them lives, nor right after, because it assigns numbers in ascending order.
 func (p *Process) Signal(sig syscall.Signal) { _ = syscall.Kill(-p.PID, sig) } // the group may be empty
-
-// Output returns what the program has printed.
-func (p *Process) Output() Output { return Output{p.stdout.String(), p.stderr.String()} }
-
-// cappedBuffer is a writer that keeps the first maxOutput bytes and discards the rest, so that the program does not block.
-type cappedBuffer struct {
-	mu  sync.Mutex // after WaitDelay os/exec no longer waits for the copying goroutine
-	buf []byte
-}
-
-// Write stores b as far as there is room. It never fails.
-func (c *cappedBuffer) Write(b []byte) (int, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.buf = append(c.buf, b[:min(len(b), maxOutput-len(c.buf))]...)
-	return len(b), nil
-}
-
-// String returns the stored bytes.
-func (c *cappedBuffer) String() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return string(c.buf)
-}

@@ -28,7 +28,7 @@ func TestRunPassesArgumentsAndEnvironment(t *testing.T) {
 	t.Setenv("INHERITED", "yes")
 	out, err := Run(t.Context(), sh(`printf '%s|' "$@" "$ADDED" "$INHERITED"; echo problem >&2`, "a b", `"c"`), []string{"ADDED=x y"})
 	if want := `a b|"c"|x y|yes|`; err != nil || out.Stdout != want || out.Stderr != "problem\n" {
-		t.Errorf("%q, %v, want %q", out, err, want)
+		t.Errorf("%+v, %v, want %+v", out, err, want)
 	}
 }
 

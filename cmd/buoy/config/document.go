@@ -13,6 +13,7 @@ import (
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
@@ -76,7 +77,7 @@ func (d *document) buildError() error {
 	var secrets []string
 	for _, secret := range d.secretValues {
 		if len(secret) > len("smtp://") { // A shorter text may be part of a harmless word.
-			secrets = append(secrets, secret, "[redacted]")
+			secrets = append(secrets, secret, redact.Placeholder)
 		}
 	}
 	hide := strings.NewReplacer(secrets...)

@@ -2,9 +2,10 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/buoy-lb/buoy/internal/redact"
 )
 
 // Error holds all problems of one configuration file. [Load] and [Parse] return no other type of error, and commands
@@ -61,16 +62,9 @@ func (p Problem) shortenSource() (source string, before int) {
 // Unwrap returns why the file could not be read.
 func (e *Error) Unwrap() error { return e.Err }
 
-// secretPattern matches secrets that operators paste in place of a file name: a cluster secret (32 bytes in base64), a cloud
-// token, a password in a URL, a webhook. Errors must not contain them, because they are logged.
-var secretPattern = regexp.MustCompile(`[A-Za-z0-9+/]{43}=|[A-Za-z0-9_-]{48,}|(?:slack|smtps?|generic\+https?)://[^\s"',]*|hooks\.slack\.com/[^\s"',]*|://[^/\s]*@`)
-
-// HoldsSecret reports whether text seems to contain a secret.
-func HoldsSecret(text string) bool { return secretPattern.MatchString(text) }
-
-// Printable returns text without secrets and control characters.
+// Printable returns text without secrets and control characters. Operators paste secrets in place of a file name, and errors
+// are logged.
 func Printable(text string) string {
-	text = secretPattern.ReplaceAllString(text, "[redacted]")
 	return strings.Map(func(r rune) rune {
 		switch {
 		case unicode.IsPrint(r):
@@ -79,7 +73,7 @@ func Printable(text string) string {
 			return ' '
 		}
 		return '?'
-	}, text)
+	}, redact.Text(text))
 }
 
 // findSimilarName returns the name that is most similar to word, or "" if no name is similar enough.

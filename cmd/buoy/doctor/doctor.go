@@ -222,6 +222,7 @@ func Examine(ctx context.Context, n Node, each func(Finding)) (view.Status, erro
 		each(f)
 		return view.Status{}, nil
 	}
+	wiring.RememberSecrets(n.Config)
 	d := newDoctor(n)
 	if err := runExaminations(ctx, d.listExaminations(), each); err != nil {
 		return view.Status{}, err

@@ -14,14 +14,16 @@ func (r *Running) useSystemdUnit(unit string) {
 	r.Reload = func(ctx context.Context) error {
 		out, err := program.Run(ctx, []string{"/usr/bin/systemctl", "reload", unit}, nil)
 		if err != nil {
-			return fmt.Errorf("systemctl reload %s: %s (%w)", unit, oneline.Of(out.Stderr), err)
+			_, stderr := out.Redact()
+			return fmt.Errorf("systemctl reload %s: %s (%w)", unit, oneline.Of(stderr), err)
 		}
 		return nil
 	}
 	r.Messages = func(ctx context.Context, since time.Time) string {
 		argv := []string{"/usr/bin/journalctl", "--unit", unit, "--since", fmt.Sprintf("@%d", since.Unix()), "--output", "cat", "--no-pager"}
 		out, _ := program.Run(ctx, argv, nil) // Without a journal, there are no messages to add.
-		return out.Stdout
+		stdout, _ := out.Redact()
+		return stdout
 	}
 }
 
@@ -36,5 +38,6 @@ func ExplainFailedStart(ctx context.Context, since time.Time) string {
 	}
 	// Only the output matters.
 	out, _ := program.Run(ctx, []string{"/usr/sbin/haproxy", "-c", "-f", "/etc/haproxy/haproxy.cfg"}, nil)
-	return extractAlerts(out.Stderr)
+	_, stderr := out.Redact()
+	return extractAlerts(stderr)
 }

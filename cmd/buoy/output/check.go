@@ -39,7 +39,7 @@ func Configuration(w io.Writer, path string, c *config.Config) {
 			check.Name, check.Interval, maxDetectionTime(check))
 	}
 	for _, hook := range notify.Programs(c.Hooks).List() {
-		printRow("hook", "%s: %q, %v at most", hook.Key, hook.Argv, c.Hooks.Timeout)
+		printRow("hook", "%s: %s, %v at most", hook.Key, hook.DescribeCommand(), c.Hooks.Timeout)
 	}
 	for _, alert := range c.Alerts {
 		printRow("alerts", "%s", alert)

@@ -106,7 +106,8 @@ func runSystemctl(ctx context.Context, args ...string) error {
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("systemctl did not finish within %v", startTimeout)
 	}
-	if message := strings.TrimSpace(out.Stderr); err != nil && message != "" {
+	_, stderr := out.Redact()
+	if message := strings.TrimSpace(stderr); err != nil && message != "" {
 		first, _, _ := strings.Cut(message, "\n")
 		return errors.New(first)
 	}

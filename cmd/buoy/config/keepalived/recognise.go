@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	command "github.com/buoy-lb/buoy/internal/program"
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
@@ -78,7 +78,7 @@ var passwordPattern = regexp.MustCompile(`(?i)(pass|pwd|token|secret|api.?key)[a
 // holdsSecret reports whether a command seems to contain a secret.
 func holdsSecret(argv []string) bool {
 	text := strings.Join(argv, " ")
-	return config.HoldsSecret(text) || passwordPattern.MatchString(text)
+	return redact.HasSecretForm(text) || passwordPattern.MatchString(text)
 }
 
 // tcpRedirectionPattern matches a command that only makes bash open a connection, such as bash -c '< /dev/tcp/HOST/PORT'.
