@@ -22,6 +22,9 @@ type FSM struct {
 	// Stored is the index of the last entry that was already in the log when this process started. Entries up to that index
 	// get no Receipt. Set it before the first entry is applied.
 	Stored uint64
+	// Clean, unless it is nil, may change the texts of each *Command and *State that has been decoded. Set it before the first
+	// entry is applied.
+	Clean func(decoded any)
 
 	mu    sync.RWMutex
 	state State
@@ -98,6 +101,9 @@ func (f *FSM) ApplyAt(l *raft.Log, now time.Time) any {
 	if err != nil {
 		return appliedWithWarning("entry %d skipped: %v", l.Index, err)
 	}
+	if f.Clean != nil {
+		f.Clean(&c)
+	}
 	if l.Index > f.Stored {
 		c.setReceivedAt(now)
 	}
@@ -145,6 +151,9 @@ func (f *FSM) Restore(in io.ReadCloser) error {
 	}
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
+	}
+	if f.Clean != nil {
+		f.Clean(s.State)
 	}
 	s.State.initMaps()
 	f.mu.Lock()

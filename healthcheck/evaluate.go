@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/redact"
 )
 
 // monitorResult is the answer of the monitor URL.
@@ -26,9 +27,9 @@ func checkMonitor(ctx context.Context, url string, o RequestOptions) monitorResu
 	m := monitorResult{requested: status != 0 || err != nil, answer: classifyError(err), status: status}
 	switch m.answer {
 	case answered:
-		m.text = fmt.Sprintf("GET %s: status %d", url, status)
+		m.text = fmt.Sprintf("GET %s: status %d", redact.URL(url), status)
 	case silent:
-		m.text, m.unconnected = fmt.Sprintf("GET %s: no answer", url), !wasConnected(err)
+		m.text, m.unconnected = fmt.Sprintf("GET %s: no answer", redact.URL(url)), !wasConnected(err)
 	default:
 		m.text = err.Error()
 		if wasConnected(err) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/redact"
 )
 
 // HTTP is the kind `http`: a GET of URL returns one of the expected status codes.
@@ -32,10 +33,11 @@ func (h *HTTP) Check(ctx context.Context) Result {
 
 // evaluateResponse returns the result for the status code or the error of a request.
 func (h *HTTP) evaluateResponse(status int, err error) Result {
-	text := fmt.Sprintf("GET %s: status %d", h.URL, status)
+	url := redact.URL(h.URL)
+	text := fmt.Sprintf("GET %s: status %d", url, status)
 	switch {
 	case classifyError(err) == silent:
-		return Result{Cause: "no answer", TimedOut: true, Output: "GET " + h.URL + ": no answer within the timeout"}
+		return Result{Cause: "no answer", TimedOut: true, Output: "GET " + url + ": no answer within the timeout"}
 	case err != nil:
 		return Result{Cause: "refused", Output: err.Error()}
 	case slices.Contains(h.SoftStatus, status):

@@ -16,6 +16,7 @@ import (
 	"syscall"
 
 	"github.com/buoy-lb/buoy/internal/network"
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
@@ -40,16 +41,24 @@ func (o RequestOptions) fetchStatus(ctx context.Context, address string) (int, e
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return 0, err
+		return 0, redactedError{err}
 	}
 	req.Host, req.Close = o.Host, true
 	req.Header.Set("User-Agent", "buoy-healthcheck")
 	status, err := o.roundTrip(ctx, req)
 	if err != nil {
-		return 0, fmt.Errorf("GET %s: %w%s", address, err, suggestRequestRemedy(err))
+		return 0, fmt.Errorf("GET %s: %w%s", redact.URL(address), redactedError{err}, suggestRequestRemedy(err))
 	}
 	return status, nil
 }
+
+// redactedError is an error without the secrets in its text. The error for a malformed answer quotes the answer, which may
+// repeat the request.
+type redactedError struct{ error }
+
+func (e redactedError) Error() string { return redact.Text(e.error.Error()) }
+
+func (e redactedError) Unwrap() error { return e.error }
 
 // roundTrip sends req on a new connection and returns the status code. A reused connection would keep an old HAProxy worker
 // alive, and an http.Transport would start three goroutines for each request.

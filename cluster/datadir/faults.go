@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
@@ -21,6 +22,7 @@ func (d *Dir) ReadFaults(faults any) error {
 	if err != nil {
 		return err
 	}
+	defer redact.RemoveQueries(faults) // Stored outputs of checks may have the query of a URL.
 	return json.Unmarshal(data, faults)
 }
 

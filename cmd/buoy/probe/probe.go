@@ -10,6 +10,7 @@ import (
 
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/internal/redact"
 )
 
 const (
@@ -72,7 +73,7 @@ func New(o Options) (*Probe, error) {
 		restoreTimeout: restoreTimeout, lateAssignWindow: lateAssignWindow, silenceTimeout: silenceTimeout,
 		report: &Report{
 			Cloud: cmp.Or(o.Cloud, DigitalOcean), machineNoun: api.machineNoun, Version: o.Version,
-			IP: o.IP, Between: o.Between, Rounds: o.Rounds, Poll: o.Poll.String(), URL: o.URL,
+			IP: o.IP, Between: o.Between, Rounds: o.Rounds, Poll: o.Poll.String(), URL: redact.URL(o.URL),
 		},
 	}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/api"
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -91,7 +92,7 @@ func (s *Setup) changeHAProxy(ctx context.Context, m *machineFacts, p *plan) err
 		s.printText("  if haproxy.cfg is deployed from somewhere else, add the new lines there too")
 	}
 	if p.haproxy.Monitor != "" {
-		s.printText("  HAProxy answers at %s", p.haproxy.Monitor)
+		s.printText("  HAProxy answers at %s", redact.URL(p.haproxy.Monitor))
 	}
 	return nil
 }
