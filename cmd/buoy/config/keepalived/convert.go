@@ -36,7 +36,22 @@ type Result struct {
 	Missing []string
 	// Subnets are those to which keepalived adds a route along with an address, with the provider layer2.
 	Subnets []netip.Prefix
+	// Remarks are the comments that still matter if `buoy setup` fills in the rest. They do not repeat the Losses.
+	Remarks []string
+	// Losses are the programs that keepalived runs, and that YAML lacks although nothing replaces them.
+	Losses []Loss
 }
+
+// Loss is a check, a hook or the arguments of a program that could not be converted.
+type Loss struct {
+	At      vrrpconf.Position
+	Setting string // what is missing or incomplete in buoy.yaml: "claim", "hook KEY" or "check NAME"
+	Problem string // why, without any secret
+	Remedy  string // what to change in keepalived.conf
+}
+
+// adviceUseScript is the remedy for a command that holds a secret.
+const adviceUseScript = "move the command into a script that reads the secret from a file, and name that script in its place"
 
 // Convert converts the keepalived.conf at path. The error is an [*vrrpconf.Error] if it cannot be converted as it is, or
 // [ErrNoInstance].
@@ -58,7 +73,7 @@ func Convert(path string, o Options) (*Result, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
-	c.result.YAML, c.result.TODO = c.text.String(), c.todo
+	c.result.YAML, c.result.TODO, c.result.Remarks = c.text.String(), c.todo, c.remarks
 	return &c.result, nil
 }
 
@@ -87,7 +102,7 @@ type conversion struct {
 
 // writeConfig writes all sections of buoy.yaml, with a blank line between groups of related keys.
 func (c *conversion) writeConfig() {
-	c.writeComment(0, "Converted from %s. Do what TODO says, then run: buoy check", filepath.Base(c.path))
+	c.writeNote(0, "Converted from %s. Do what TODO says, then run: buoy check", filepath.Base(c.path))
 	c.explainOtherHosts()
 	c.writeBlankLine()
 	c.writeCluster()
@@ -102,6 +117,11 @@ func (c *conversion) writeConfig() {
 		c.writeBlankLine()
 		write()
 	}
+}
+
+// reportLoss records that the program at the given position does not become the setting.
+func (c *conversion) reportLoss(at vrrpconf.Position, setting, problem, remedy string) {
+	c.result.Losses = append(c.result.Losses, Loss{at, setting, config.Printable(problem), remedy})
 }
 
 // formatPosition formats a position as file:line, with the file relative to the folder of keepalived.conf.
@@ -131,7 +151,7 @@ func (c *conversion) writeCluster() {
 	if len(c.mergedUnits) > 1 {
 		c.writeComment(0, "%s are independent in keepalived, and one cluster here. To separate them: --instance NAME", joinUnits(c.mergedUnits, unit.name))
 	}
-	c.writeKey(0, "cluster: "+formatScalar(name), "%s (%s); the same on all members", strings.Join(sources, ", "), c.formatPosition(c.firstSection().at))
+	c.writeKeyWithNote(0, "cluster: "+formatScalar(name), "%s (%s); the same on all members", strings.Join(sources, ", "), c.formatPosition(c.firstSection().at))
 }
 
 func (c *conversion) writeNode() {
@@ -147,17 +167,17 @@ func (c *conversion) writeNode() {
 	}
 	switch isFloating := slices.Contains(listIPs(c.readVirtualAddresses(c.unit)), address); {
 	case !address.IsValid(), isFloating:
-		c.writeKey(2, "listen: 127.0.0.1", "TODO: this node's own address on %s (%s)",
+		c.writeKeyWithNote(2, "listen: 127.0.0.1", "TODO: this node's own address on %s (%s)",
 			cmp.Or(iface, "the private network"), c.formatPosition(c.members[0].at))
 	case !config.IsPrivate(address):
-		c.writeKey(2, "listen: "+formatIP(address, true), "TODO: an address on a private network is better")
+		c.writeKeyWithNote(2, "listen: "+formatIP(address, true), "TODO: an address on a private network is better")
 		c.writeKey(2, "allow_public_listen: true", "")
 	default:
 		c.writeKey(2, "listen: "+formatIP(address, true), "")
 	}
 	c.memberIPs = append(c.memberIPs, address)
 	if n := c.readLast("authentication"); n != nil {
-		c.writeComment(0, "authentication (%s): members share /etc/buoy/secret instead; `buoy keygen` makes it", c.formatPosition(n.at))
+		c.writeNote(0, "authentication (%s): members share /etc/buoy/secret instead; `buoy keygen` makes it", c.formatPosition(n.at))
 	}
 }
 
@@ -182,15 +202,15 @@ func (c *conversion) writePeers() {
 	case !c.memberIPs[0].IsValid():
 		todo = "TODO: this node's own address does not belong here"
 	}
-	c.writeKey(0, "peers: ["+strings.Join(peers, ", ")+"]", "%s", todo)
+	c.writeKeyWithNote(0, "peers: ["+strings.Join(peers, ", ")+"]", "%s", todo)
 	if offersPair {
-		c.writeKey(0, "pair: true", "TODO: keep this on both, or better add a third member. A pair has limits: /usr/share/doc/buoy/docs/pair.md")
+		c.writeKeyWithNote(0, "pair: true", "TODO: keep this on both, or better add a third member. A pair has limits: /usr/share/doc/buoy/docs/pair.md")
 	}
 	for _, member := range c.members[1:] {
 		for _, n := range listInnerLines(member.readAll("unicast_peer")) {
 			for _, a := range c.readIPs(n) {
 				if !slices.Contains(c.memberIPs, a) && a != c.readIP(member.readLast("unicast_src_ip")) {
-					c.writeComment(0, "%s (%s) is left out: members use one network. Add it if it is another machine", a, c.formatPosition(n.at))
+					c.writeNote(0, "%s (%s) is left out: members use one network. Add it if it is another machine", a, c.formatPosition(n.at))
 				}
 			}
 		}
@@ -228,7 +248,7 @@ func (c *conversion) writePriorityAndPreemption() {
 		c.writeComment(0, "state MASTER without a priority (%s) means the owner, which preempts unless it is damped", c.formatPosition(state.at))
 		ignores = "state MASTER"
 	case state.arg(1) == "MASTER":
-		c.writeComment(0, "state MASTER (%s) does not matter, in keepalived or here: the highest priority does", c.formatPosition(state.at))
+		c.writeNote(0, "state MASTER (%s) does not matter, in keepalived or here: the highest priority does", c.formatPosition(state.at))
 		ignores = "state MASTER"
 	case priority == 255:
 		ignores = "priority 255"
@@ -278,5 +298,5 @@ func (c *conversion) explainTiming() {
 	if n := c.readLast("advert_int"); n != nil {
 		about = fmt.Sprintf("advert_int %s (%s): buoy has timing instead", n.arg(1), c.formatPosition(n.at))
 	}
-	c.writeComment(0, "%s. For a new cluster, add on all members: timing: {heartbeat: 900ms}", about)
+	c.writeNote(0, "%s. For a new cluster, add on all members: timing: {heartbeat: 900ms}", about)
 }

@@ -23,7 +23,7 @@ var hookKeys = []struct{ keyword, key string }{
 func (c *conversion) writeHooks() {
 	wroteHeading := false
 	for _, h := range hookKeys {
-		written := "" // the text of the statement that became this hook
+		var written []string // the command that became this hook
 		for _, s := range c.listSections() {
 			for i, n := range s.readAll(h.keyword) {
 				if slices.Contains(c.replacedPrograms, n.at) {
@@ -31,33 +31,27 @@ func (c *conversion) writeHooks() {
 					c.warnAboutDroppedWork(0, inspectProgram(n), h.keyword)
 					continue
 				}
-				if n.text == written {
+				if written != nil && slices.Equal(inspectProgram(n).argv, written) {
 					continue
 				}
 				if !wroteHeading {
 					c.writeKey(0, "hooks:", "programs run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md")
 					wroteHeading = true
 				}
-				switch {
-				case i > 0:
+				if i > 0 {
 					c.writeComment(2, "%s (%s): keepalived ignores it, because there is another one before it", h.keyword, c.formatPosition(n.at))
-				case written != "":
-					c.writeComment(2, "TODO: %s has to run this, too: %s (%s)", h.key, h.keyword, c.formatPosition(n.at))
-					c.warnAboutHAProxy(2, inspectProgram(n), h.keyword)
-				default:
-					if c.writeHook(h.key, n) {
-						written = n.text
-					}
+				} else if p := inspectProgram(n); c.writeHook(h.key, h.keyword, p, written != nil) {
+					written = p.argv
 				}
 			}
 		}
 	}
 }
 
-// writeHook writes the hook for the statement n and returns true, or writes a comment on why n becomes no hook and
-// returns false.
-func (c *conversion) writeHook(key string, n *statement) bool {
-	p, keyword, where := inspectProgram(n), n.words[0], c.formatPosition(n.at)
+// writeHook writes the program p of the keyword as the hook key, and returns true. Or it writes a comment on why p becomes no
+// hook, and returns false. isTaken says that another program has become this hook already.
+func (c *conversion) writeHook(key, keyword string, p program, isTaken bool) bool {
+	where := c.formatPosition(p.at)
 	c.warnAboutHAProxy(2, p, keyword)
 	switch {
 	case p.argv == nil:
@@ -67,8 +61,13 @@ func (c *conversion) writeHook(key string, n *statement) bool {
 		c.warnAboutDroppedWork(2, p, keyword)
 	case haproxyStartStopPattern.MatchString(p.stripFolders(strings.Join(p.argv, " "))):
 		c.writeComment(2, "%s (%s) starts or stops HAProxy, which has to run on all balancers here", keyword, where)
+	case isTaken:
+		c.reportLoss(p.at, "hook "+key, "this is a second program for "+keyword+", and a hook runs only one",
+			"let one script call both programs, and name that script in both places")
+		c.writeNote(2, "TODO: %s has to run this, too: %s (%s)", key, keyword, where)
 	case holdsSecret(p.argv):
-		c.writeComment(2, "TODO: %s: the command (%s) holds a secret: put it into a script", key, where)
+		c.reportLoss(p.at, "hook "+key, "the command of "+keyword+" seems to hold a secret", adviceUseScript)
+		c.writeNote(2, "TODO: %s: the command (%s) holds a secret: put it into a script", key, where)
 	default:
 		c.explainLimits(2, p)
 		c.explainFlaw(2, p, false)

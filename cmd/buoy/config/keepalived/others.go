@@ -106,7 +106,7 @@ func (c *conversion) explainUnreadStatements() {
 	}
 	if len(dropped) > 0 {
 		c.writeBlankLine()
-		c.writeCommentList("Not needed here:", dropped)
+		c.writeNoteList("Not needed here:", dropped)
 	}
 }
 
@@ -121,9 +121,9 @@ func (c *conversion) explainOtherHosts() {
 	}
 	switch {
 	case own, len(names) == 1: // With a single name, this host is presumably the other member of a pair.
-		c.writeComment(0, "For @%s. The lines for %s are left out: --host NAME converts them", c.source.Host, others)
+		c.writeNote(0, "For @%s. The lines for %s are left out: --host NAME converts them", c.source.Host, others)
 	default:
-		c.writeComment(0, "TODO: choose the host: --host NAME. There are lines for %s, and none for this one, %s", others, c.source.Host)
+		c.writeNote(0, "TODO: choose the host: --host NAME. There are lines for %s, and none for this one, %s", others, c.source.Host)
 	}
 }
 

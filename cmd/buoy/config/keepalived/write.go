@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -18,8 +19,9 @@ const (
 
 // writer writes YAML with comments.
 type writer struct {
-	text strings.Builder
-	todo int
+	text    strings.Builder
+	todo    int
+	remarks []string // see Result.Remarks
 }
 
 // writeBlankLine writes an empty line between two groups of keys.
@@ -29,23 +31,47 @@ func (w *writer) writeBlankLine() {
 	}
 }
 
-// writeComment writes a comment on a line of its own.
+// writeComment writes a comment on a line of its own, and adds it to the remarks.
 func (w *writer) writeComment(indent int, format string, args ...any) {
+	w.addRemark(format, args...)
+	w.writeNote(indent, format, args...)
+}
+
+// writeKey writes a line of YAML with a comment, which may be empty, and adds the comment to the remarks.
+func (w *writer) writeKey(indent int, entry, format string, args ...any) {
+	if comment := fmt.Sprintf(format, args...); comment != "" {
+		key, _, _ := strings.Cut(entry, ":")
+		w.addRemark("%s: %s", key, comment)
+	}
+	w.writeKeyWithNote(indent, entry, format, args...)
+}
+
+// addRemark adds a remark, unless there is an equal one.
+func (w *writer) addRemark(format string, args ...any) {
+	remark := config.Printable(strings.ReplaceAll(fmt.Sprintf(format, args...), "TODO: ", ""))
+	if !slices.Contains(w.remarks, remark) {
+		w.remarks = append(w.remarks, remark)
+	}
+}
+
+// writeNote writes a note on a line of its own. A note is a comment that is no remark: it only describes the file, or asks for
+// something that `buoy setup` does by itself.
+func (w *writer) writeNote(indent int, format string, args ...any) {
 	comment := config.Printable(fmt.Sprintf(format, args...))
 	w.countTODOs(comment)
 	fmt.Fprintf(&w.text, "%s# %s\n", strings.Repeat(" ", indent), comment)
 }
 
-// writeKey writes a line of YAML with a comment beside it, or above it if the line would be too long. The comment may be
+// writeKeyWithNote writes a line of YAML with a note beside it, or above it if the line would be too long. The note may be
 // empty.
-func (w *writer) writeKey(indent int, entry, format string, args ...any) {
+func (w *writer) writeKeyWithNote(indent int, entry, format string, args ...any) {
 	entry = strings.Repeat(" ", indent) + entry
 	comment := config.Printable(fmt.Sprintf(format, args...))
 	switch {
 	case comment == "":
 		fmt.Fprintln(&w.text, entry)
 	case max(commentColumn, utf8.RuneCountInString(entry)+1)+2+utf8.RuneCountInString(comment) > maxWidth:
-		w.writeComment(indent, "%s", comment)
+		w.writeNote(indent, "%s", comment)
 		fmt.Fprintln(&w.text, entry)
 	default:
 		w.countTODOs(comment)
@@ -55,20 +81,20 @@ func (w *writer) writeKey(indent int, entry, format string, args ...any) {
 
 func (w *writer) countTODOs(comment string) { w.todo += strings.Count(comment, "TODO:") }
 
-// writeCommentList writes items as a comment, several on each line.
-func (w *writer) writeCommentList(head string, items []string) {
+// writeNoteList writes items as a note, several on each line.
+func (w *writer) writeNoteList(head string, items []string) {
 	line := head
 	for i, item := range items {
 		if i < len(items)-1 {
 			item += ","
 		}
 		if len(line)+1+len(item) > maxWidth-20 {
-			w.writeComment(0, "%s", line)
+			w.writeNote(0, "%s", line)
 			line = " "
 		}
 		line += " " + item
 	}
-	w.writeComment(0, "%s", line)
+	w.writeNote(0, "%s", line)
 }
 
 // plainScalarPattern matches text that needs no quotes anywhere in YAML.
