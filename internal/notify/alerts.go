@@ -138,7 +138,7 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 	var added []*destination
 	removed := slices.Clone(a.destinations)
 	for i, d := range next {
-		isSame := func(old *destination) bool { return old.url == d.url && old.recipient == d.recipient }
+		isSame := func(old *destination) bool { return old.isSameAs(d.urlTarget) }
 		if k := slices.IndexFunc(removed, isSame); k >= 0 {
 			next[i] = removed[k]
 			removed = slices.Delete(removed, k, k+1)

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -12,6 +13,10 @@ import (
 type urlTarget struct {
 	target
 	url, recipient string
+}
+
+func (t urlTarget) isSameAs(other urlTarget) bool {
+	return t.url == other.url && t.recipient == other.recipient
 }
 
 // splitByRecipient returns a target for each recipient of t, or only t if it is a webhook.
@@ -28,7 +33,7 @@ func splitByRecipient(t target, url string) (all []urlTarget) {
 	return all
 }
 
-// loadTargets returns the targets of all entries of the configuration key alerts. The error is an *Error.
+// loadTargets returns the targets of all entries of the configuration key alerts, each once. The error is an *Error.
 func loadTargets(entries []string) ([]urlTarget, error) {
 	var all []urlTarget
 	for i, entry := range entries {
@@ -36,7 +41,11 @@ func loadTargets(entries []string) ([]urlTarget, error) {
 		if err != nil {
 			return nil, &Error{fmt.Sprintf("alerts[%d]", i), err}
 		}
-		all = append(all, targets...)
+		for _, t := range targets {
+			if !slices.ContainsFunc(all, t.isSameAs) {
+				all = append(all, t)
+			}
+		}
 	}
 	return all, nil
 }
