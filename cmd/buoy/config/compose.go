@@ -24,6 +24,8 @@ type MachineSettings struct {
 	MonitorOptional bool
 	Ports           []uint16 // the ports that clients connect to; if empty, the shared ports stay
 	Pair            bool     // whether to write `pair: true`; if false, the shared value stays
+	// Template has what the operator has added to this machine's file. It takes precedence over all other settings.
+	Template Template
 }
 
 // Compose returns the buoy.yaml of a machine, made of its own settings and of the text that [Config.Share] returned on
@@ -50,11 +52,12 @@ func Compose(shared string, o MachineSettings) (string, error) {
 	if o.Pair {
 		top = top.withKey("pair", true)
 	}
+	top = applyAdditions(top, o.Template.Additions)
 	if timing := top.findChild("timing"); len(timing) == 1 && timing[0] == (pair{"heartbeat", newClusterHeartbeat}) {
 		const comment = "  # tolerates short pauses; the same on all members"
 		top = top.withKey("timing", literal("{heartbeat: "+newClusterHeartbeat+"}"+comment))
 	}
-	text := top.String()
+	text := o.Template.formatWithComments(top)
 	_, err := Parse(d.name, []byte(text))
 	return text, err
 }
@@ -127,6 +130,11 @@ func (m MachineSettings) applyToChecks(top mapping) mapping {
 	}
 	if hasHAProxy {
 		return top
+	}
+	for _, a := range m.Template.Additions {
+		if name, isCheck := strings.CutPrefix(a.Key(), "checks."); isCheck {
+			names = append(names, name)
+		}
 	}
 	return top.withKey("checks", append(checks, m.buildHAProxyCheck(names)))
 }

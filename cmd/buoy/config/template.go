@@ -1,15 +1,115 @@
 package config
 
-import "github.com/goccy/go-yaml"
+import (
+	"reflect"
+	"slices"
+	"strings"
 
-// IsTemplate reports whether text is the buoy.yaml that the package installs, with the addresses not yet filled in.
+	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/token"
+
+	"github.com/buoy-lb/buoy/packaging"
+)
+
+// IsTemplate reports whether text is the buoy.yaml that the package installs, with the addresses not yet filled in. The
+// operator may have changed other keys.
 func IsTemplate(text []byte) bool {
-	var c struct {
-		Node struct {
-			Listen any `yaml:"listen"`
-		} `yaml:"node"`
-		FloatingIPs []any `yaml:"floating_ips"`
+	node := new(document).parseYAML(text)
+	if node == nil {
+		return false
 	}
-	_, tooDeep := tokenizeWithLimits(string(text))
-	return tooDeep == nil && yaml.Unmarshal(text, &c) == nil && c.Node.Listen == nil && c.FloatingIPs != nil && len(c.FloatingIPs) == 0
+	top := buildTree(node).(mapping)
+	addresses, isList := top.findValue("floating_ips").([]any)
+	return isList && len(addresses) == 0 && top.findValue("node", "listen") == nil
+}
+
+// Template is what an operator has added to the package's template.
+type Template struct {
+	Additions []Addition
+	IsEdited  bool // whether the text differs from the package's in any way
+
+	comments map[string][]string // the operator's comments, by the top-level key to which they belong
+}
+
+// ReadTemplate returns the additions in text, for which [IsTemplate] is true. name is the name of its file. If an addition is
+// not valid, the error is an *Error.
+func ReadTemplate(name string, text []byte) (Template, error) {
+	d := &document{name: name, host: "template"} // Setup finds the machine's name.
+	node := d.parseYAML(text)
+	top := buildTree(node).(mapping)
+	packaged := buildTree(new(document).parseYAML([]byte(packaging.Template))).(mapping)
+
+	// The package's own values are not read, because setup replaces them. Nor is bootstrap_expect, which counts the addresses.
+	node.Values = slices.DeleteFunc(node.Values, func(entry *ast.MappingValueNode) bool {
+		key := entry.Key.GetToken().Value
+		isPackaged := packaged.findKey(key) >= 0 && reflect.DeepEqual(buildTree(entry.Value), packaged.findValue(key))
+		return isPackaged || key == "bootstrap_expect"
+	})
+	d.newSection("", node, findPosition(node)).readConfig()
+	for _, s := range d.sections {
+		if s.path == "" || s.path == "node" {
+			s.required = nil
+		}
+	}
+	d.validateKeys()
+	if err := d.buildError(); err != nil {
+		return Template{}, err
+	}
+	source := strings.Join(d.lines, "\n")
+	return Template{
+		Additions: findAdditions(nil, indexChecks(top), indexChecks(packaged)),
+		IsEdited:  source != packaging.Template,
+		comments:  findAddedComments(source),
+	}, nil
+}
+
+// FindText returns the text that the operator has written for key, such as node.id, or "".
+func (t Template) FindText(key string) string {
+	for _, a := range t.Additions {
+		if text, isText := a.value.(string); isText && a.Key() == key {
+			return text
+		}
+	}
+	return ""
+}
+
+// findAddedComments returns the comments of source that the package's template lacks. A comment that begins its line belongs to
+// the next top-level key, and any other to the key in whose section it stands. Those at the end have the key "".
+func findAddedComments(source string) map[string][]string {
+	comments := map[string][]string{}
+	var key string
+	var waiting []string
+	tokens, _ := tokenizeWithLimits(source) // The file has been parsed.
+	for _, t := range tokens {
+		line := "#" + strings.TrimRight(t.Value, " \t")
+		switch {
+		case t.Type == token.StringType && t.Position.Column == 1:
+			key = t.Value
+			comments[key], waiting = waiting, nil
+		case t.Type != token.CommentType || strings.Contains(packaging.Template, line+"\n"):
+			continue
+		case t.Position.Column == 1:
+			waiting = append(waiting, line)
+		default:
+			comments[key] = append(comments[key], line)
+		}
+	}
+	comments[""] = append(comments[""], waiting...)
+	return comments
+}
+
+// formatWithComments returns top as YAML, with the operator's comments above their keys.
+func (t Template) formatWithComments(top mapping) string {
+	var b strings.Builder
+	writeComments := func(key string) {
+		for _, line := range t.comments[key] {
+			b.WriteString(line + "\n")
+		}
+	}
+	for _, p := range top {
+		writeComments(p.key)
+		b.WriteString(mapping{p}.String())
+	}
+	writeComments("")
+	return b.String()
 }

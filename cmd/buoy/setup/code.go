@@ -20,7 +20,7 @@ func (s *Setup) readCodeOrToken(ctx context.Context, m *machineFacts) (err error
 	if m.haproxy != nil && m.cloud.Name == "" && !m.migrates() {
 		return nil
 	}
-	if m.haproxy == nil || !m.cloud.HasToken() || fileExists(s.pathBesideConfig(m.cloud.TokenFile)) {
+	if m.haproxy == nil || !m.cloud.HasToken() || fileExists(s.pathBesideConfig(m.placeSecretFile(m.cloud.TokenFile))) {
 		prompt := "Code from another balancer (or Enter to create a cluster): "
 		if m.haproxy == nil {
 			prompt = "Code from a balancer: "

@@ -34,6 +34,7 @@ type machineFacts struct {
 	status  *view.Status        // of the daemon; nil if it does not run
 
 	keepalived *vrrp.Keepalived // nil if none runs
+	template   config.Template  // what the operator has added, if buoy.yaml is still the package's template
 }
 
 func (m *machineFacts) isMember() bool { return m.status != nil && len(m.status.Members) > 0 }
@@ -47,7 +48,7 @@ func (s *Setup) gatherFacts(ctx context.Context) (*machineFacts, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.config, err = readConfig(s.Config)
+	m.config, m.template, err = readConfig(s.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -64,6 +65,7 @@ func (s *Setup) gatherFacts(ctx context.Context) (*machineFacts, error) {
 	if err != nil && m.config == nil { // A machine with a configuration may not need the code, whose file may be gone by now.
 		return nil, fmt.Errorf("--code-file: %w", err)
 	}
+	s.Witness = s.Witness || m.template.FindText("node.role") == config.RoleWitness
 	m.keepalived = s.findKeepalived(ctx)
 	if m.config != nil {
 		m.name = m.config.Node.ID
@@ -117,13 +119,19 @@ func (s *Setup) refuseCopy(ctx context.Context, c *config.Config) error {
 var errNoSite = remedy.Add(errors.New("HAProxy serves no clients yet: haproxy.cfg has no frontend with a backend; nothing was changed"),
 	"add your site to it, then try again")
 
-// readConfig returns the configuration at path, or nil if the file is missing or is still the package's template.
-func readConfig(path string) (*config.Config, error) {
+// readConfig returns the configuration at path, or nil if the file is missing. If the file is still the package's template, it
+// returns the operator's additions instead.
+func readConfig(path string) (c *config.Config, template config.Template, err error) {
 	text, err := textfile.Read(path, textfile.MaxConfig)
-	if errors.Is(err, os.ErrNotExist) || (err == nil && config.IsTemplate(text)) {
-		return nil, nil
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		err = nil
+	case err == nil && config.IsTemplate(text):
+		template, err = config.ReadTemplate(path, text)
+	default:
+		c, err = config.Load(path)
 	}
-	return config.Load(path)
+	return c, template, err
 }
 
 // printMachine prints the machine's name, its place in the cloud and its private address.
@@ -171,7 +179,7 @@ func usesHAProxy(c *config.Config) bool {
 // findName returns the name of this machine in the cluster.
 func (s *Setup) findName(ctx context.Context, m *machineFacts) (name string, err error) {
 	host, _ := os.Hostname()
-	for _, full := range []string{s.Name, m.place.Name, host} {
+	for _, full := range []string{s.Name, m.template.FindText("node.id"), m.place.Name, host} {
 		name, _, _ = strings.Cut(full, ".")
 		if config.NodeID.MatchString(name) && name != "localhost" {
 			return name, nil

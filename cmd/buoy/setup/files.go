@@ -2,12 +2,16 @@ package setup
 
 import (
 	"os"
+	"path/filepath"
 
 	"github.com/buoy-lb/buoy/internal/atomicfile"
 )
 
 // daemonUser is the user of examples/buoy.sysusers.
 const daemonUser = "buoy"
+
+// backupSuffix ends the name under which setup keeps a buoy.yaml that it replaces.
+const backupSuffix = ".before-setup"
 
 // writeFiles writes the secrets first and buoy.yaml last, so that the next run can rely on the secrets if buoy.yaml exists.
 func (s *Setup) writeFiles(p *plan) error {
@@ -18,6 +22,13 @@ func (s *Setup) writeFiles(p *plan) error {
 	}
 	if p.config == "" {
 		return nil
+	}
+	if p.savesTemplate {
+		backup, err := atomicfile.Backup(s.Config, backupSuffix)
+		if err != nil {
+			return err
+		}
+		s.printText("  saved your %s (backup: %s)", filepath.Base(s.Config), filepath.Base(backup))
 	}
 	if fileExists(s.Config) && !s.Machine.canDaemonRead(s.Config) {
 		// The template must not pass on a mode with which the daemon cannot start.

@@ -64,20 +64,17 @@ func (s *Setup) planJoin(ctx context.Context, m *machineFacts) (*plan, error) {
 		return nil, err
 	}
 	for _, f := range answer.Files {
+		f.Path = m.placeSecretFile(f.Path)
 		if err := s.planClusterFile(p, f); err != nil {
 			return nil, err
 		}
 	}
-	shared := answer.Config
 	if m.haproxy != nil && m.migrates() {
-		c, converted, err := convertKeepalivedConf(m.keepalived, m.private)
-		if err != nil {
-			return nil, err
-		}
-		s.prepareHandOver(p, m, c, converted)
-		shared = appendPriority(shared, c)
+		err = s.composeJoinBesideKeepalived(ctx, m, p, answer.Config)
+	} else {
+		err = p.composeFiles(ctx, s, m, answer.Config)
 	}
-	if err := p.composeFiles(ctx, s, m, shared); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	if !answer.NoToken {

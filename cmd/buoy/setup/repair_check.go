@@ -18,6 +18,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/atomicfile"
+	"github.com/buoy-lb/buoy/internal/redact"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -48,7 +49,7 @@ func (s *Setup) offerCheckRepair(ctx context.Context, m *machineFacts, kind view
 		return s.leaveLinesToOperator(p)
 	}
 	s.printChanges(s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
-	s.printChanges(s.Config, diffLines(m.config.Source, edited))
+	s.printChanges(s.Config, redact.Text(diffLines(m.config.Source, edited)))
 	question := "Apply them and reload buoy?"
 	if len(p.haproxy.Added) > 0 {
 		question = "Apply them, and reload HAProxy and buoy?"
@@ -98,9 +99,8 @@ func (s *Setup) rereadHAProxy(ctx context.Context, m *machineFacts) (host haprox
 // chooseUpdate returns the values of the plan that buoy.yaml needs. A socket or a monitor URL that still works stays, because
 // the operator may have chosen it.
 func (s *Setup) chooseUpdate(m *machineFacts, p haproxycfg.Plan, kind view.Repair) config.Update {
-	sockets := m.haproxy.Sockets()
 	u := config.Update{Check: slices.IndexFunc(m.config.Checks, func(c config.Check) bool {
-		return c.HAProxy != nil && slices.Contains(sockets, c.HAProxy.Socket) && s.Machine.canDaemonOpen(c.HAProxy.Socket)
+		return c.HAProxy != nil && s.canUseSocket(m, c.HAProxy.Socket)
 	})}
 	if u.Check < 0 {
 		u.Check = slices.IndexFunc(m.config.Checks, func(c config.Check) bool { return c.HAProxy != nil })
@@ -170,7 +170,7 @@ func (s *Setup) replaceConfig(ctx context.Context, m *machineFacts, text string)
 	if now, err := config.Load(s.Config); err != nil || now.Source != m.config.Source {
 		return fmt.Errorf("%s has just changed; try again", s.Config)
 	}
-	backup, err := atomicfile.Backup(s.Config, ".before-setup")
+	backup, err := atomicfile.Backup(s.Config, backupSuffix)
 	if err != nil {
 		return err
 	}

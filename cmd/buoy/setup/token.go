@@ -51,7 +51,7 @@ func (s *Setup) openAccount(ctx context.Context, m *machineFacts) (*account, err
 		return s.openRoleAccount(ctx, m)
 	}
 	path := s.TokenFile
-	if here := s.pathBesideConfig(m.cloud.TokenFile); path == "" && fileExists(here) {
+	if here := s.pathBesideConfig(m.placeSecretFile(m.cloud.TokenFile)); path == "" && fileExists(here) {
 		path = here
 	}
 	token, err := s.readSecret(path)
@@ -171,7 +171,7 @@ func (s *Setup) listAddresses(ctx context.Context, m *machineFacts, a *account) 
 func (s *Setup) planTokenFile(p *plan, m *machineFacts, a *account) {
 	if m.cloud.HasToken() {
 		s.printText("If the API token expires, buoy can no longer move the address. Use a token\nwithout an expiry date, or replace it in time.")
-		s.planSecretFile(p, m.cloud.TokenFile, a.token)
+		s.planSecretFile(p, m.placeSecretFile(m.cloud.TokenFile), a.token)
 	}
 }
 
