@@ -18,7 +18,7 @@ func TestHolderIsParsedAsPrinted(t *testing.T) {
 }
 
 func TestWrongAnswerOfHolderIsRedacted(t *testing.T) {
-	p := newProvider(t, Options{Claim: []string{"/bin/true"}, Holder: []string{"/bin/echo", "token=hush is refused"}})
+	p := newProvider(t, Options{Claim: []string{"/bin/true"}, Holder: []string{"/bin/echo", "token=hush", "is refused"}})
 	_, err := p.Holder(t.Context(), netip.MustParseAddr("203.0.113.10"))
 	if err == nil || strings.Contains(err.Error(), "hush") || !strings.Contains(err.Error(), "is refused") {
 		t.Error(err)

@@ -100,3 +100,11 @@ func TestAlertsFromAFile(t *testing.T) {
 		t.Errorf("%v, %v", targets, err)
 	}
 }
+
+func TestTargetThatIsListedTwiceCountsOnce(t *testing.T) {
+	const server = "smtp://host/?from=buoy@example.com&to="
+	targets, err := loadTargets([]string{server + "a@example.com", server + "b@example.com", server + "a@example.com"})
+	if err != nil || len(targets) != 2 {
+		t.Errorf("%d targets, %v", len(targets), err)
+	}
+}

@@ -167,7 +167,8 @@ func parseGenericURL(u *url.URL) (target, error) {
 	// Everything but the scheme and the host may be secret.
 	secrets := []string{to.String(), to.RequestURI(), strings.Trim(to.Path, "/"), to.RawQuery}
 	secrets = append(secrets, strings.Split(to.EscapedPath(), "/")...)
-	for _, values := range to.Query() {
+	for name, values := range to.Query() {
+		redact.RememberLabelled(name + "=" + values[0])
 		secrets = append(secrets, values...)
 	}
 	if password, ok := u.User.Password(); ok {

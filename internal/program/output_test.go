@@ -35,3 +35,10 @@ func TestRedactFollowsASecretIntoTheOtherOutput(t *testing.T) {
 		t.Errorf("the output for parsing is %q", out.Stdout)
 	}
 }
+
+func TestRedactKnowsTheArguments(t *testing.T) {
+	out, err := Run(t.Context(), []string{"/bin/sh", "-c", "echo $1 is refused", "--password", "07c14f9a"}, nil)
+	if stdout, _ := out.Redact(); err != nil || stdout != "[redacted] is refused\n" {
+		t.Errorf("got %q, %v", stdout, err)
+	}
+}

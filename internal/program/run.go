@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/buoy-lb/buoy/internal/redact"
 )
 
 // Grace is the time between SIGTERM and SIGKILL.
@@ -55,6 +57,7 @@ type Process struct {
 // Start starts argv with the environment env. A child that the program leaves behind may keep the output open for
 // outputDelay.
 func Start(argv, env []string, outputDelay time.Duration) (*Process, error) {
+	redact.RememberLabelled(fmt.Sprintf("%q", argv)) // The program may print an argument without its label.
 	ended := make(chan struct{})
 	p := &Process{Ended: ended}
 	//nolint:noctx // a context would kill the program alone, and at once; Stop ends its group

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -41,9 +42,22 @@ func RememberUntil(until time.Time, secrets ...string) {
 	}
 }
 
-// RememberLikely is like Remember for values that may be secret, such as the parts of a webhook's URL. It skips short values.
+// plainWordPattern matches an ordinary word, such as "services" or "/production".
+var plainWordPattern = regexp.MustCompile(`^/?[a-z]{1,13}$`)
+
+// RememberLikely is like Remember for values that may be secret, such as the parts of a webhook's URL. It skips short values
+// and ordinary words.
 func RememberLikely(values ...string) {
 	for _, value := range values {
+		if len(value) >= minLength && !plainWordPattern.MatchString(value) {
+			Remember(value)
+		}
+	}
+}
+
+// RememberLabelled is like Remember for the secrets that have a label in text, such as the arguments of a program.
+func RememberLabelled(text string) {
+	for _, value := range newMarkedText(text).markLabelled() {
 		if len(value) >= minLength {
 			Remember(value)
 		}

@@ -20,7 +20,7 @@ func Texts(texts ...string) []string {
 	var marked []*markedText
 	var labelled []string
 	for _, text := range texts {
-		m := &markedText{text: text, isSecret: make([]bool, len(text))}
+		m := newMarkedText(text)
 		marked = append(marked, m)
 		for _, value := range m.markLabelled() {
 			if len(value) >= minLength && len(labelled) < maxFollowed && !slices.Contains(labelled, value) {
@@ -47,6 +47,10 @@ func Texts(texts ...string) []string {
 type markedText struct {
 	text     string
 	isSecret []bool
+}
+
+func newMarkedText(text string) *markedText {
+	return &markedText{text: text, isSecret: make([]bool, len(text))}
 }
 
 // mark marks text[start:end] as a secret.

@@ -25,7 +25,7 @@ func wantRedacted(t *testing.T, cases map[string]string) {
 func TestHeaders(t *testing.T) {
 	wantRedacted(t, map[string]string{
 		"+ curl -H Authorization: Bearer hush https://api/v2":            "+ curl -H Authorization: # https://api/v2",
-		"+ curl -H Authorization: Bearer  https://api/v2":                "+ curl -H Authorization: #  https://api/v2",
+		"+ curl -H Authorization: Bearer  https://api/v2":                "+ curl -H Authorization: Bearer  https://api/v2",
 		"+ curl -H 'Authorization: Bearer hush' https://api/v2":          "+ curl -H 'Authorization: #' https://api/v2",
 		"+ curl -H Authorization: hush -d @-":                            "+ curl -H Authorization: # -d @-",
 		"+ curl -H Authorization: token hush -d @-":                      "+ curl -H Authorization: # -d @-",
@@ -37,6 +37,9 @@ func TestHeaders(t *testing.T) {
 		"-H X-Api-Key: hush https://api/":                                "-H X-Api-Key: # https://api/",
 		"-H PRIVATE-TOKEN: hush-1 https://api/":                          "-H PRIVATE-TOKEN: # https://api/",
 		"Cookie: a=hush; b=hush\nHTTP/1.1 403":                           "Cookie: #\nHTTP/1.1 403",
+		"{'Authorization': b'Basic hush'}":                               "{'Authorization': b'#'}",
+		"[('X-Auth-Token', 'hush'), ('Authorization', 'Basic hush')]":    "[('X-Auth-Token', '#'), ('Authorization', '#')]",
+		"\"Authorization\": [\n  \"Basic hush\"\n]":                      "\"Authorization\": [\n  \"#\"\n]",
 		"+ auth=Bearer hush":                                             "+ auth=#",
 		"Bearer hush is refused":                                         "Bearer # is refused",
 		"+ printf Authorization: Bearer %s\\n hush\n+ curl -H @-":        "+ printf Authorization: #\n+ curl -H @-",
@@ -46,24 +49,31 @@ func TestHeaders(t *testing.T) {
 
 func TestAssignments(t *testing.T) {
 	wantRedacted(t, map[string]string{
-		"+ token=hush":                              "+ token=#",
-		"+ export DO_TOKEN_LB1=hush":                "+ export DO_TOKEN_LB1=#",
-		"+ PGPASSWORD='two words' psql":             "+ PGPASSWORD='#' psql",
-		`+ pass='it'\''s' x`:                        "+ pass='#' x",
-		"+ mysql '--password=two words' db":         "+ mysql '--password=#' db",
-		"+ curl -d ip=1&api_key=hush https://api/":  "+ curl -d ip=1&api_key=# https://api/",
-		"failed (key=hush), exit 1":                 "failed (key=#), exit 1",
-		"password = hush":                           "password = #",
-		"password: swordfish was refused":           "password: # was refused",
-		"secret: hush":                              "secret: #",
-		`{"access_token":"hu\"sh","expires":5}`:     `{"access_token":"#","expires":5}`,
-		`body="{\"apiKey\":\"hush\"}"`:              `body="{\"apiKey\":\"#\"}"`,
-		`password="never closed` + "\nnext":         `password="#` + "\nnext",
-		"SECRET_KEY=/Ab3dEf/hush":                   "SECRET_KEY=#",
-		"\x1b[1mtoken\x1b[0m: \x1b[31mhush\x1b[0m":  "\x1b[1mtoken\x1b[0m: \x1b[31m#",
-		"A=1\x00TOKEN=hush\x00B=2":                  "A=1\x00TOKEN=#\x00B=2",
-		"invalid token 4f9a07c1, try again":         "invalid token #, try again",
-		"machine api login me password hunter2hush": "machine api login me password #",
+		"+ token=hush":                                                          "+ token=#",
+		"+ export DO_TOKEN_LB1=hush":                                            "+ export DO_TOKEN_LB1=#",
+		"+ PGPASSWORD='two words' psql":                                         "+ PGPASSWORD='#' psql",
+		`+ pass='it'\''s' x`:                                                    "+ pass='#' x",
+		"+ mysql '--password=two words' db":                                     "+ mysql '--password=#' db",
+		"+ curl -d ip=1&api_key=hush https://api/":                              "+ curl -d ip=1&api_key=# https://api/",
+		"failed (key=hush), exit 1":                                             "failed (key=#), exit 1",
+		"+ SSHPASS=hush consumerKey=hush":                                       "+ SSHPASS=# consumerKey=#",
+		`{"auth": "hush", "applicationKey": "hush"}`:                            `{"auth": "#", "applicationKey": "#"}`,
+		"auth: monitor:hush":                                                    "auth: #",
+		"+ TOKEN=id12:hush:v1\n+ test id12:hush:v1":                             "+ TOKEN=#\n+ test #",
+		"+ PASSWORD='two hush words'\n+ test 'two hush words'":                  "+ PASSWORD='#'\n+ test '#'",
+		"+ sh -c 'PGPASSWORD=4f9a07c1 psql database'\n+ test 4f9a07c1 database": "+ sh -c 'PGPASSWORD=#'\n+ test # database",
+		"-H 'Authorization: Bearer 4f9a07c1' -u me:07c14f9a\n4f9a07c1 07c14f9a": "-H 'Authorization: #' -u #\n# #",
+		"password = hush":                                                       "password = #",
+		"password: swordfish was refused":                                       "password: # was refused",
+		"secret: hush":                                                          "secret: #",
+		`{"access_token":"hu\"sh","expires":5}`:                                 `{"access_token":"#","expires":5}`,
+		`body="{\"apiKey\":\"hush\"}"`:                                          `body="{\"apiKey\":\"#\"}"`,
+		`password="never closed` + "\nnext":                                     `password="#` + "\nnext",
+		"SECRET_KEY=/Ab3dEf/hush":                                               "SECRET_KEY=#",
+		"\x1b[1mtoken\x1b[0m: \x1b[31mhush\x1b[0m":                              "\x1b[1mtoken\x1b[0m: \x1b[31m#",
+		"A=1\x00TOKEN=hush\x00B=2":                                              "A=1\x00TOKEN=#\x00B=2",
+		"invalid token 4f9a07c1, try again":                                     "invalid token #, try again",
+		"machine api login me password hunter2hush":                             "machine api login me password #",
 	})
 }
 
@@ -83,6 +93,9 @@ func TestArguments(t *testing.T) {
 		"curl --oauth2-bearer hush http://lb/":                               "curl --oauth2-bearer # http://lb/",
 		"mysqladmin -uroot -phush ping":                                      "mysqladmin -uroot -p# ping",
 		"redis-cli -h db -a hush ping":                                       "redis-cli -h db -a # ping",
+		"+ echo 'user = monitor:hush'":                                       "+ echo 'user = #'",
+		"curl -b session=hush http://lb/":                                    "curl -b # http://lb/",
+		"Setting --password (password) to hush":                              "Setting --password #) to #",
 		"sshpass -p hush ssh lb2":                                            "sshpass -p # ssh lb2",
 		"https://me:hush@api/v2 failed":                                      "https#api/v2 failed",
 		"postgres://me:hu/sh@db/app failed":                                  "postgres#db/app failed",
@@ -140,6 +153,14 @@ func TestExplanationsStay(t *testing.T) {
 		"+ ssh --key /root/.ssh/id_ed25519 lb2",
 		"get_token.sh:12: exit status 1",
 		"is /etc/buoy mounted? If not, mount it",
+		"+ AUTH_HOST=auth.example.com TOKEN_URL=https://auth.example.com/",
+		"+ check_http -u http://127.0.0.1:8080/health",
+		"+ nc -zu 127.0.0.1:53",
+		"cannot read token: EOF",
+		"cannot load credentials: NoCredentialProviders: no valid providers",
+		"check_auth: CRITICAL - 3 servers down",
+		"Access denied (using password: YES)",
+		"+ curl -H 'Authorization: Bearer ' https://api/",
 		"größer als 5 %",
 	} {
 		if got := Text(text); got != text {
@@ -163,12 +184,14 @@ func TestEnvironment(t *testing.T) {
 
 func TestRemember(t *testing.T) {
 	Remember("", "remembered", "remembered too", "first line\nsecond line\n", "pin1")
-	RememberLikely("services", "api")
+	RememberLikely("services", "api", "4f9a-path")
+	RememberLabelled(`["/bin/check" "--password" "argument"]`)
 	wantRedacted(t, map[string]string{
 		"a remembered too, unremembered": "a #, un#",
 		"only the second line":           "only the #",
 		"pin1, but not pin12":            "#, but not pin12",
-		"api/services":                   "api/#",
+		"+ P=argument":                   "+ P=#",
+		"api/services/4f9a-path":         "api/services/#",
 	})
 }
 
@@ -208,7 +231,7 @@ func FuzzText(f *testing.F) {
 // repeatedTexts are the texts whose repetition is most work for one of the rules.
 var repeatedTexts = []string{
 	"+ curl -fsS -H Authorization: Bearer 4f9a07c1 https://api/v2\n", "a", "a ", "token=", "token=/a/", "token: a ", "'token=a ",
-	"'token=a' ", `token="`, "Cookie: a; b=", "-u ", "-u'", "://", "://a:a/", "/", "/?", "mysql ", "-----BEGIN PRIVATE KEY-----",
+	"'token=a' ", "token: [ ", "Authorization: Bearer   ", "user=", `token="`, "Cookie: a; b=", "-u ", "-u'", "://", "://a:a/", "/", "/?", "mysql ", "-----BEGIN PRIVATE KEY-----",
 }
 
 // BenchmarkText shows that the speed does not fall with the size. 4 KiB is the most that buoy reads of a program's output.

@@ -43,7 +43,11 @@ func (d *document) addProblem(pos *token.Position, format string, args ...any) {
 	p := Problem{Message: Printable(fmt.Sprintf(format, args...))}
 	if pos != nil && pos.Line >= 1 && pos.Line <= len(d.lines) {
 		p.Line, p.Column = pos.Line, max(pos.Column, 1)
-		p.Source = Printable(d.lines[pos.Line-1])
+		if i := slices.IndexFunc(d.problems, func(other Problem) bool { return other.Line == p.Line }); i >= 0 {
+			p.Source = d.problems[i].Source // Redacting a long line takes time.
+		} else {
+			p.Source = Printable(d.lines[pos.Line-1])
+		}
 		code, _, _ := strings.Cut(d.lines[pos.Line-1], " #")
 		if char := textfile.Lookalike(code); char != "" {
 			p.Message = "contains " + char + "; type this line again"
