@@ -520,3 +520,26 @@ func TestHistoryHasEachAcceptedOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestCleanSeesEntriesAndSnapshots(t *testing.T) {
+	stored := New()
+	found := entry{Command{Found: &Found{ClusterID: "stored"}}, 1}
+	stored.applyEntry(t, found)
+	for name, load := range map[string]func(*FSM){
+		"entry":    func(f *FSM) { f.applyEntry(t, found) },
+		"snapshot": func(f *FSM) { _ = f.Restore(reader(persisted(t, stored))) },
+	} {
+		f := New()
+		f.Clean = func(decoded any) {
+			switch decoded := decoded.(type) {
+			case *Command:
+				decoded.Found.ClusterID = "clean"
+			case *State:
+				decoded.ClusterID = "clean"
+			}
+		}
+		if load(f); f.ClusterID() != "clean" {
+			t.Errorf("%s: got %q", name, f.ClusterID())
+		}
+	}
+}
