@@ -37,7 +37,10 @@ func findAdditions(path []string, edited, packaged mapping) (found []Addition) {
 	for _, p := range edited {
 		at := append(slices.Clip(path), p.key)
 		isWhole := p.key == "timing" || (len(at) == 2 && at[0] == "checks" && p.key != haproxyCheckKey)
-		if inner, isMapping := p.value.(mapping); isMapping && !isWhole {
+		inner, isMapping := p.value.(mapping)
+		if isBareProvider := len(at) == 2 && at[0] == "provider" && len(inner) == 0; isBareProvider && packaged.findKey(p.key) < 0 {
+			found = append(found, Addition{at, mapping{}})
+		} else if isMapping && !isWhole {
 			found = append(found, findAdditions(at, inner, packaged.findChild(p.key))...)
 		} else if p.value != nil && !reflect.DeepEqual(p.value, packaged.findValue(p.key)) {
 			found = append(found, Addition{at, p.value})

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ type Template struct {
 	Additions []Addition
 	IsEdited  bool // whether the text differs from the package's in any way
 
-	comments map[string][]string // the operator's comments, by the top-level key to which they belong
+	comments []comment
 }
 
 // ReadTemplate returns the additions in text, for which [IsTemplate] is true. name is the name of its file. If an addition is
@@ -43,7 +44,8 @@ func ReadTemplate(name string, text []byte) (Template, error) {
 	node.Values = slices.DeleteFunc(node.Values, func(entry *ast.MappingValueNode) bool {
 		key := entry.Key.GetToken().Value
 		isPackaged := packaged.findKey(key) >= 0 && reflect.DeepEqual(buildTree(entry.Value), packaged.findValue(key))
-		return isPackaged || key == "bootstrap_expect"
+		isRepeated := len(slices.Clone(top).withoutKeys(key)) < len(top)-1 // That is a mistake, which readConfig has to see.
+		return (isPackaged || key == "bootstrap_expect") && !isRepeated
 	})
 	d.newSection("", node, findPosition(node)).readConfig()
 	for _, s := range d.sections {
@@ -73,43 +75,46 @@ func (t Template) FindText(key string) string {
 	return ""
 }
 
+// comment is a comment of the operator, with the top-level key to which it belongs. key is "" at the end of the file.
+type comment struct{ key, line string }
+
 // findAddedComments returns the comments of source that the package's template lacks. A comment that begins its line belongs to
-// the next top-level key, and any other to the key in whose section it stands. Those at the end have the key "".
-func findAddedComments(source string) map[string][]string {
-	comments := map[string][]string{}
+// the next top-level key, and any other to the key in whose section it stands.
+func findAddedComments(source string) (comments []comment) {
 	var key string
-	var waiting []string
+	assigned := 0                           // The later comments wait for the next key.
 	tokens, _ := tokenizeWithLimits(source) // The file has been parsed.
 	for _, t := range tokens {
 		line := "#" + strings.TrimRight(t.Value, " \t")
 		switch {
 		case t.Type == token.StringType && t.Position.Column == 1:
-			key = t.Value
-			comments[key], waiting = waiting, nil
+			for key = t.Value; assigned < len(comments); assigned++ {
+				comments[assigned].key = cmp.Or(comments[assigned].key, key)
+			}
 		case t.Type != token.CommentType || strings.Contains(packaging.Template, line+"\n"):
 			continue
 		case t.Position.Column == 1:
-			waiting = append(waiting, line)
+			comments = append(comments, comment{"", line})
 		default:
-			comments[key] = append(comments[key], line)
+			comments = append(comments, comment{key, line})
 		}
 	}
-	comments[""] = append(comments[""], waiting...)
 	return comments
 }
 
-// formatWithComments returns top as YAML, with the operator's comments above their keys.
+// formatWithComments returns top as YAML, with the operator's comments above their keys. The comments whose key is gone come last.
 func (t Template) formatWithComments(top mapping) string {
-	var b strings.Builder
-	writeComments := func(key string) {
-		for _, line := range t.comments[key] {
-			b.WriteString(line + "\n")
+	above := make([]string, len(top)+1)
+	for _, c := range t.comments {
+		i := top.findKey(c.key)
+		if i < 0 {
+			i = len(top)
 		}
+		above[i] += c.line + "\n"
 	}
-	for _, p := range top {
-		writeComments(p.key)
-		b.WriteString(mapping{p}.String())
+	var b strings.Builder
+	for i, p := range top {
+		b.WriteString(above[i] + mapping{p}.String())
 	}
-	writeComments("")
-	return b.String()
+	return b.String() + above[len(top)]
 }

@@ -30,6 +30,9 @@ func (s *Setup) applyPlan(ctx context.Context, m *machineFacts, p *plan) error {
 	if err := s.storeJoin(p); err != nil {
 		return err
 	}
+	if err := s.saveFormerConfig(m, p); err != nil {
+		return err
+	}
 	if err := s.discardOldCluster(ctx, p); err != nil {
 		return err
 	}

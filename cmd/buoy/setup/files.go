@@ -13,6 +13,18 @@ const daemonUser = "buoy"
 // backupSuffix ends the name under which setup keeps a buoy.yaml that it replaces.
 const backupSuffix = ".before-setup"
 
+// saveFormerConfig makes a backup of a buoy.yaml that the plan replaces, unless that is the package's unchanged template.
+func (s *Setup) saveFormerConfig(m *machineFacts, p *plan) error {
+	if !m.template.IsEdited && !p.discardOld {
+		return nil
+	}
+	backup, err := atomicfile.Backup(s.Config, backupSuffix)
+	if err == nil {
+		s.printText("  saved the former %s as %s", filepath.Base(s.Config), filepath.Base(backup))
+	}
+	return err
+}
+
 // writeFiles writes the secrets first and buoy.yaml last, so that the next run can rely on the secrets if buoy.yaml exists.
 func (s *Setup) writeFiles(p *plan) error {
 	for _, f := range p.files {
@@ -22,13 +34,6 @@ func (s *Setup) writeFiles(p *plan) error {
 	}
 	if p.config == "" {
 		return nil
-	}
-	if p.savesTemplate {
-		backup, err := atomicfile.Backup(s.Config, backupSuffix)
-		if err != nil {
-			return err
-		}
-		s.printText("  saved your %s (backup: %s)", filepath.Base(s.Config), filepath.Base(backup))
 	}
 	if fileExists(s.Config) && !s.Machine.canDaemonRead(s.Config) {
 		// The template must not pass on a mode with which the daemon cannot start.

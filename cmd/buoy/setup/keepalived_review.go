@@ -24,12 +24,11 @@ func refuseLosses(losses []keepalived.Loss) error {
 		return nil
 	}
 	if len(losses) == 1 {
-		return remedy.Add(fmt.Errorf("%s, so setup cannot copy it; nothing was changed", describe(losses[0])),
-			"%s. Then try again", losses[0].Remedy)
+		return remedy.Add(fmt.Errorf("setup cannot copy %s; nothing was changed", describe(losses[0])), "%s", losses[0].Remedy)
 	}
 	var lines []string
 	for _, l := range losses {
-		lines = append(lines, describe(l)+": "+l.Remedy)
+		lines = append(lines, describe(l)+"; "+l.Remedy)
 	}
 	return errors.New("setup cannot copy these lines; nothing was changed. Correct them, then try again:\n  " +
 		strings.Join(lines, "\n  "))
@@ -61,7 +60,9 @@ func (s *Setup) reviewJoinBesideKeepalived(m *machineFacts, own *config.Config, 
 	var unreplaced []keepalived.Loss
 	for _, l := range losses {
 		isReplaced := planned[l.Setting] != nil && !reflect.DeepEqual(converted[l.Setting], planned[l.Setting])
-		if !isReplaced && (l.Setting != "claim" || m.config.Provider.Cloud == nil) {
+		if !isReplaced && l.Setting != "claim" { // The cluster's provider moves the address.
+			l.Remedy = "the cluster's " + l.Setting + " is missing, or lacks it too. Add it to buoy.yaml on the members, " +
+				"in a script, or remove it from this file if it is no longer needed"
 			unreplaced = append(unreplaced, l)
 		} else if !slices.Contains(differing, l.Setting) {
 			differing = append(differing, l.Setting)
@@ -71,7 +72,7 @@ func (s *Setup) reviewJoinBesideKeepalived(m *machineFacts, own *config.Config, 
 		return err
 	}
 	if len(differing) > 0 {
-		s.printText("This machine gets the cluster's settings. They lack these of %s, or differ in them: %s.",
+		s.printText("This machine gets the cluster's settings. From its own %s, these are missing there, or differ: %s.",
 			m.keepalived.Config, strings.Join(differing, ", "))
 	}
 	return nil
@@ -88,6 +89,14 @@ func listMigratedSettings(c *config.Config) map[string]any {
 	}
 	for _, hook := range notify.Programs(c.Hooks).List() {
 		settings["hook "+hook.Key] = hook.Argv
+	}
+	for _, ip := range c.FloatingIPs {
+		if ip != config.ExampleIP { // The conversion writes that if it finds no address.
+			settings["address "+ip.String()] = true
+		}
+	}
+	if c.Provider.Layer2 != nil {
+		settings["interface"] = c.Provider.Layer2.Interface
 	}
 	if c.Provider.Command != nil {
 		settings["claim"] = c.Provider.Command.Claim

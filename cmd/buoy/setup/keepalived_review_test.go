@@ -65,7 +65,7 @@ func TestMigrationStopsAtALoss(t *testing.T) {
 		},
 		"a second program": {
 			formatInstance("A", "10.114.0.100", `notify_fault "/bin/echo A"`) + formatInstance("B", "10.114.0.101", `notify_fault "/bin/echo B"`),
-			[]string{"inner.conf:9: this is a second program for notify_fault", "let one script call both"},
+			[]string{"inner.conf:9: buoy runs only one program for notify_fault, and inner.conf:2", "let one script call both"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -115,14 +115,21 @@ func TestRemarksComeBeforeTheQuestions(t *testing.T) {
 }
 
 func TestJoinBesideKeepalived(t *testing.T) {
-	conf := formatScript("app", secretCheck) + formatInstance("A", "10.114.0.100", tracksApp+"\nnotify_stop /bin/true")
+	conf := formatScript("app", secretCheck) + formatInstance("A", "10.114.0.100\n10.114.0.101", tracksApp+"\nnotify_stop /bin/true")
 	f := newMachineWithConf(t, conf)
 	inviteTo(f)
-	f.fails(Options{Yes: true, CodeFile: f.path("code")}, "", "inner.conf:1: the command of the check app", "nothing was changed")
+	f.fails(Options{Yes: true, CodeFile: f.path("code")}, "", "inner.conf:1: the command of the check app", "on the members")
 	f.wantActions()
 
 	// On the first machine, the operator has moved the command into a script.
 	f.shared += "checks: [{name: app, command: [/bin/true]}]\n"
 	inviteTo(f)
-	f.succeeds(Options{Yes: true, CodeFile: f.path("code")}, "", "or differ in them: check app, hook on_stop.")
+	f.succeeds(Options{Yes: true, CodeFile: f.path("code")}, "", "or differ: address 10.114.0.101, check app, hook on_stop.")
+}
+
+func TestJoinGetsTheClustersClaim(t *testing.T) {
+	f := newMachineWithConf(t, formatInstance("A", "203.0.113.7", `notify_master "/opt/move-ip --token=hush 203.0.113.7"`))
+	f.shared = "cluster: web\nfloating_ips: [203.0.113.7]\nprovider: {command: {claim: [/opt/move-ip, '{ip}']}}\n"
+	inviteTo(f)
+	f.succeeds(Options{Yes: true, CodeFile: f.path("code")}, "", "or differ: claim.")
 }

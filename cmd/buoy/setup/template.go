@@ -1,11 +1,14 @@
 package setup
 
 import (
+	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
 // This file decides which of the operator's additions to the package's template get into the new buoy.yaml.
@@ -19,6 +22,17 @@ func (s *Setup) chooseAdditions(m *machineFacts, p *plan, base *config.Config) c
 	return chosen
 }
 
+// explainMisfit returns the error for additions that make the new configuration invalid. It leaves out the positions in err,
+// because they are not those of the operator's file.
+func (s *Setup) explainMisfit(err error) error {
+	invalid, ok := errors.AsType[*config.Error](err)
+	if !ok || len(invalid.Problems) == 0 {
+		return err
+	}
+	misfit := fmt.Errorf("%s does not fit this cluster: %s; nothing was changed", s.Config, invalid.Problems[0].Message)
+	return remedy.Add(misfit, "correct that key there, then try again")
+}
+
 // explainUnkept returns why setup cannot take the value of an addition, or "" if it can.
 func (s *Setup) explainUnkept(m *machineFacts, p *plan, base *config.Config, a config.Addition) string {
 	key := a.Key()
@@ -29,10 +43,12 @@ func (s *Setup) explainUnkept(m *machineFacts, p *plan, base *config.Config, a c
 		return "this machine's name is " + m.name
 	case key == "node.role":
 		return "this machine is a " + m.configRole()
-	case key == "bootstrap_expect":
+	case key == "bootstrap_expect" || (key == "peers" && p.action != actionJoin):
 		return "setup itself creates the cluster, or joins it"
 	case m.haproxy == nil && !a.AppliesToWitness():
 		return "this machine is a witness"
+	case key == "pair" && findPairObstacle(base, nil) != "":
+		return findPairObstacle(base, nil)
 	case strings.HasPrefix(key, "provider.") && !strings.HasPrefix(key, "provider."+base.Provider.Kind+"."):
 		return "the provider is " + base.Provider.Kind
 	case p.action == actionJoin && (isSameOnAll || changesAuthentication):

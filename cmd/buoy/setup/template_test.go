@@ -1,12 +1,14 @@
 package setup
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/vrrp"
 	"github.com/buoy-lb/buoy/packaging"
@@ -66,7 +68,7 @@ func TestFirstMachineKeepsAdditions(t *testing.T) {
 				t.Fatal("--print has changed a file")
 			}
 
-			f.succeeds(Options{Yes: true, IPs: shared}, "", "backup: buoy.yaml.before-setup")
+			f.succeeds(Options{Yes: true, IPs: shared}, "", "as buoy.yaml.before-setup")
 			c := f.wantAdditions()
 			if c.Cluster != "shop" || c.Priority != 150 || c.Node.DataDir != "/srv/buoy" || c.Provider.Layer2 == nil ||
 				!slices.Equal(c.Ports, []uint16{f.port, 8443}) || !strings.Contains(c.Source, "timing: wan\n") {
@@ -137,11 +139,44 @@ func TestMonitorOfTheTemplateStaysIfItWorks(t *testing.T) {
 }
 
 func TestMistakeInTheTemplateChangesNothing(t *testing.T) {
+	nextLine := fmt.Sprintf("buoy.yaml:%d:", strings.Count(packaging.Template, "\n")+1)
+	for line, want := range map[string]string{
+		"hooks: {on_fualt: [/bin/true]}":               nextLine + "9: hooks.on_fualt: unknown key",
+		"checks: [{name: disk, command: [/bin/true]}]": nextLine + "1: checks: given twice",
+		"floating_ips: [10.114.0.77]":                  nextLine + "1: floating_ips: given twice",
+		"spread: true":                                 "buoy.yaml does not fit this cluster: spread: found true",
+	} {
+		f := newFakeMachine(t)
+		f.startHAProxy(siteConfig)
+		former := f.editTemplate(line + "\n")
+		f.fails(Options{Yes: true, IPs: shared}, "", want)
+		if f.wantActions(); f.read("buoy.yaml") != former {
+			t.Errorf("%s: buoy.yaml has changed", line)
+		}
+	}
+}
+
+// TestUnkeptAdditionsAreNamed: with peers, a second run would wait for a cluster that nobody creates.
+func TestUnkeptAdditionsAreNamed(t *testing.T) {
 	f := newFakeMachine(t)
 	f.startHAProxy(siteConfig)
-	former := f.editTemplate("hooks: {on_fualt: [/bin/true]}\n")
-	f.fails(Options{Yes: true, IPs: shared}, "", fmt.Sprintf("buoy.yaml:%d:9: hooks.on_fualt: unknown key", strings.Count(former, "\n")))
-	if f.wantActions(); f.read("buoy.yaml") != former {
-		t.Error("buoy.yaml has changed")
+	f.editTemplate("pair: true\npeers: [10.114.0.3]\nsecret_file: DIR/secret\n",
+		"digitalocean: {}", "hetzner:", "priority:", "# lb1 is the faster one.\npriority:")
+	f.errors["daemon-reload"] = errors.New("interrupted")
+	f.fails(Options{Yes: true, IPs: shared}, "", "not keep your pair:", "not keep your peers:", "not keep your provider.hetzner:")
+	clear(f.errors)
+	f.succeeds(Options{Yes: true, IPs: shared}, "", "cluster web is formed")
+	wantTexts(t, f.read("buoy.yaml"), "# lb1 is the faster one.\n")
+}
+
+func TestTokenGoesWhereTheTemplateSays(t *testing.T) {
+	f := newFakeMachine(t)
+	f.editTemplate("", "digitalocean: {}", "digitalocean: {token_file: DIR/own-token}")
+	s, _ := f.prepare(Options{}, "")
+	_, template, err := readConfig(s.Config)
+	p := &plan{}
+	s.planTokenFile(p, &machineFacts{cloud: clouds.Of("digitalocean"), template: template}, &account{token: "dop_v1_good"})
+	if err != nil || len(p.files) != 1 || p.files[0].Path != f.path("own-token") {
+		t.Errorf("%v, %v", p.files, err)
 	}
 }

@@ -149,7 +149,9 @@ func (c *conversion) writeCluster() {
 		}
 	}
 	if len(c.mergedUnits) > 1 {
-		c.writeComment(0, "%s are independent in keepalived, and one cluster here. To separate them: --instance NAME", joinUnits(c.mergedUnits, unit.name))
+		merged := joinUnits(c.mergedUnits, unit.name) + " are independent in keepalived, and one cluster here"
+		c.writeNote(0, "%s. To separate them: --instance NAME", merged)
+		c.addRemark("%s", merged)
 	}
 	c.writeKeyWithNote(0, "cluster: "+formatScalar(name), "%s (%s); the same on all members", strings.Join(sources, ", "), c.formatPosition(c.firstSection().at))
 }

@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"cmp"
+	"fmt"
 	"net"
 	"net/mail"
 	"path"
@@ -23,7 +24,7 @@ var hookKeys = []struct{ keyword, key string }{
 func (c *conversion) writeHooks() {
 	wroteHeading := false
 	for _, h := range hookKeys {
-		var written []string // the command that became this hook
+		var written program // the one that became this hook
 		for _, s := range c.listSections() {
 			for i, n := range s.readAll(h.keyword) {
 				if slices.Contains(c.replacedPrograms, n.at) {
@@ -31,17 +32,17 @@ func (c *conversion) writeHooks() {
 					c.warnAboutDroppedWork(0, inspectProgram(n), h.keyword)
 					continue
 				}
-				if written != nil && slices.Equal(inspectProgram(n).argv, written) {
+				if written.argv != nil && slices.Equal(inspectProgram(n).argv, written.argv) {
 					continue
 				}
 				if !wroteHeading {
-					c.writeKey(0, "hooks:", "programs run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md")
+					c.writeKeyWithNote(0, "hooks:", "programs run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md")
 					wroteHeading = true
 				}
 				if i > 0 {
 					c.writeComment(2, "%s (%s): keepalived ignores it, because there is another one before it", h.keyword, c.formatPosition(n.at))
-				} else if p := inspectProgram(n); c.writeHook(h.key, h.keyword, p, written != nil) {
-					written = p.argv
+				} else if p := inspectProgram(n); c.writeHook(h.key, h.keyword, p, written) {
+					written = p
 				}
 			}
 		}
@@ -49,8 +50,8 @@ func (c *conversion) writeHooks() {
 }
 
 // writeHook writes the program p of the keyword as the hook key, and returns true. Or it writes a comment on why p becomes no
-// hook, and returns false. isTaken says that another program has become this hook already.
-func (c *conversion) writeHook(key, keyword string, p program, isTaken bool) bool {
+// hook, and returns false. written is the program that has become this hook already, if any.
+func (c *conversion) writeHook(key, keyword string, p, written program) bool {
 	where := c.formatPosition(p.at)
 	c.warnAboutHAProxy(2, p, keyword)
 	switch {
@@ -61,14 +62,15 @@ func (c *conversion) writeHook(key, keyword string, p program, isTaken bool) boo
 		c.warnAboutDroppedWork(2, p, keyword)
 	case haproxyStartStopPattern.MatchString(p.stripFolders(strings.Join(p.argv, " "))):
 		c.writeComment(2, "%s (%s) starts or stops HAProxy, which has to run on all balancers here", keyword, where)
-	case isTaken:
-		c.reportLoss(p.at, "hook "+key, "this is a second program for "+keyword+", and a hook runs only one",
-			"let one script call both programs, and name that script in both places")
+	case written.argv != nil:
+		problem := fmt.Sprintf("buoy runs only one program for %s, and %s has another", keyword, c.formatPosition(written.at))
+		c.reportLoss(p.at, "hook "+key, problem, "let one script call both programs, and name that script in both places")
 		c.writeNote(2, "TODO: %s has to run this, too: %s (%s)", key, keyword, where)
 	case holdsSecret(p.argv):
 		c.reportLoss(p.at, "hook "+key, "the command of "+keyword+" seems to hold a secret", adviceUseScript)
 		c.writeNote(2, "TODO: %s: the command (%s) holds a secret: put it into a script", key, where)
 	default:
+		c.addRemark("hooks run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md")
 		c.explainLimits(2, p)
 		c.explainFlaw(2, p, false)
 		comment := ""

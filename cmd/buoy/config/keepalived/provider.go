@@ -207,5 +207,7 @@ func (c *conversion) writeMoverProvider(moving []program) {
 	} else {
 		c.writeKey(4, "claim: "+formatFlowList(claim), "")
 	}
-	c.writeComment(4, "TODO: holder: [/a/program, \"{ip}\"], so that buoy can verify the holder: /usr/share/doc/buoy/docs/command.md")
+	c.addRemark("buoy runs %s (%s), but cannot verify that the address has moved until you add the key holder: "+
+		"/usr/share/doc/buoy/docs/command.md", m.name, c.formatPosition(m.at))
+	c.writeNote(4, "TODO: holder: [/a/program, \"{ip}\"], so that buoy can verify the holder: /usr/share/doc/buoy/docs/command.md")
 }
