@@ -22,8 +22,8 @@ type FSM struct {
 	// Stored is the index of the last entry that was already in the log when this process started. Entries up to that index
 	// get no Receipt. Set it before the first entry is applied.
 	Stored uint64
-	// Clean, unless it is nil, may change the texts of each *Command and *State that has been decoded. Set it before the first
-	// entry is applied.
+	// Clean, unless it is nil, may change the texts of each *Command and *State that has been decoded. Set it before
+	// the first entry is applied.
 	Clean func(decoded any)
 
 	mu    sync.RWMutex

@@ -96,7 +96,8 @@ func (p *Process) findPID() (int, error) {
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(data)))
 	if err != nil || pid <= 0 {
-		return 0, fmt.Errorf("pid file %s: found %q, want one number", p.pidFile, formatOneLine(redact.Text(string(data))))
+		return 0, fmt.Errorf("pid file %s: found %q, want one number", p.pidFile,
+			formatOneLine(redact.Text(string(data))))
 	}
 	name := proc.Of(pid).Name()
 	exists := name != "" || unix.Kill(pid, 0) != unix.ESRCH

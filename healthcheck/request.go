@@ -52,8 +52,8 @@ func (o RequestOptions) fetchStatus(ctx context.Context, address string) (int, e
 	return status, nil
 }
 
-// redactedError is an error without the secrets in its text. The error for a malformed answer quotes the answer, which may
-// repeat the request.
+// redactedError is an error without the secrets in its text. The error for a malformed answer quotes the answer, which
+// may repeat the request.
 type redactedError struct{ error }
 
 func (e redactedError) Error() string { return redact.Text(e.error.Error()) }

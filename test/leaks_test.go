@@ -31,7 +31,8 @@ const plantedPrefix = "7x-planted-"
 
 var plantedPattern = regexp.MustCompile(plantedPrefix + `[a-z-]*`)
 
-// plantedSettings replace the provider and the checks of a node. The programs fail while the file SHARED/NAME-fails exists.
+// plantedSettings replace the provider and the checks of a node. The programs fail while the file SHARED/NAME-fails
+// exists.
 const plantedSettings = `
 checks:
   - name: haproxy
@@ -58,7 +59,8 @@ const plantedCommandProvider = `provider:
     verify_interval: 5s
 `
 
-// plantedFiles are the operator's files in SHARED. The scripts print much in their first line, of which buoy shows the most.
+// plantedFiles are the operator's files in SHARED. The scripts print much in their first line, of which buoy shows the
+// most.
 var plantedFiles = map[string]string{
 	"print-all": `#!/bin/sh
 dir=$(dirname "$BUOY_TEST_CONFIG")

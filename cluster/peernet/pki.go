@@ -50,7 +50,8 @@ func LoadPKI(f PKI) (Secrets, error) {
 	return Secrets{pki: func() *credentials { return own }}, nil
 }
 
-// rememberKey has each line of a key in PEM redacted from now on, except the lines that only mark its beginning and end.
+// rememberKey has each line of a key in PEM redacted from now on, except the lines that only mark its beginning and
+// end.
 func rememberKey(pem string) {
 	for line := range strings.Lines(pem) {
 		if !strings.HasPrefix(line, "-----") {

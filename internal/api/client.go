@@ -32,8 +32,8 @@ type remote struct {
 	local   bool              // the node is this machine's daemon
 }
 
-// cleanText returns a text of the answer without control characters, and without the queries that the previous release leaves
-// in the outputs of checks. Line breaks are kept only for this machine's daemon.
+// cleanText returns a text of the answer without control characters, and without the queries that the previous release
+// leaves in the outputs of checks. Line breaks are kept only for this machine's daemon.
 func (r remote) cleanText(text string) string {
 	text = redact.WithoutQueries(text)
 	if r.local {

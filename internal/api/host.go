@@ -15,11 +15,12 @@ import (
 // fullNameTimeout bounds the lookup of this machine's full name.
 const fullNameTimeout = time.Second
 
-// RefuseForeignNames returns h for the listener at the address listen. If that is a loopback address, the handler refuses the
-// requests that a browser sends for another site whose name resolves to it. That site could otherwise read the answers.
+// RefuseForeignNames returns h for the listener at the address listen. If that is a loopback address, the handler
+// refuses the requests that a browser sends for another site whose name resolves to it. That site could otherwise read
+// the answers.
 //
-// Such a request names the listener's port. A proxy passes on its own public name with another port or none, so it is not
-// affected.
+// Such a request names the listener's port. A proxy passes on its own public name with another port or none, so it is
+// not affected.
 func RefuseForeignNames(h http.Handler, listen netip.AddrPort) http.Handler {
 	if !listen.Addr().IsLoopback() {
 		return h

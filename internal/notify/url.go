@@ -171,6 +171,9 @@ func parseGenericURL(u *url.URL) (target, error) {
 		redact.RememberLabelled(name + "=" + values[0])
 		secrets = append(secrets, values...)
 	}
+	if strings.Trim(to.Path, "/") != "" {
+		redact.Remember(to.Host + to.Path) // The path may be an ordinary word, and still the only secret.
+	}
 	if password, ok := u.User.Password(); ok {
 		redact.Remember(password)
 		secrets = append(secrets, password, u.User.String())

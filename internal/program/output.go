@@ -10,8 +10,8 @@ import (
 // maxOutput is how many bytes are kept of each output of a program.
 const maxOutput = 4 << 10
 
-// Output holds the first 4 KiB of each output of a program, as it was printed. That is only for parsing, because it may contain
-// secrets. Whatever is logged, stored, sent or shown comes from [Output.Redact].
+// Output holds the first 4 KiB of each output of a program, as it was printed. That is only for parsing, because it may
+// contain secrets. Whatever is logged, stored, sent or shown comes from [Output.Redact].
 type Output struct {
 	Stdout, Stderr string
 
@@ -19,8 +19,8 @@ type Output struct {
 	splitsStdout, splitsStderr bool
 }
 
-// Redact returns both outputs without secrets. It drops a word that the limit has split, because a part of a secret cannot be
-// recognised.
+// Redact returns both outputs without secrets. It drops a word that the limit has split, because a part of a secret
+// cannot be recognised.
 func (o Output) Redact() (stdout, stderr string) {
 	stdout, stderr = o.Stdout, o.Stderr
 	if o.splitsStdout {
@@ -42,7 +42,8 @@ func (p *Process) Output() (o Output) {
 	return o
 }
 
-// cappedBuffer is a writer that keeps the first maxOutput bytes and discards the rest, so that the program does not block.
+// cappedBuffer is a writer that keeps the first maxOutput bytes and discards the rest, so that the program does not
+// block.
 type cappedBuffer struct {
 	mu  sync.Mutex // after WaitDelay os/exec no longer waits for the copying goroutine
 	buf []byte     // has room for one more byte, which shows whether the limit splits a word

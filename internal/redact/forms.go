@@ -2,8 +2,8 @@ package redact
 
 import "regexp"
 
-// formPattern matches secrets by their form: a cluster secret (32 bytes in base64), a cloud's token, the URL of an alert, and
-// the user and password of any URL.
+// formPattern matches secrets by their form: a cluster secret (32 bytes in base64), a cloud's token, the URL of an
+// alert, and the user and password of any URL.
 var formPattern = regexp.MustCompile(`[A-Za-z0-9+/]{43}=|[A-Za-z0-9_-]{48,}|` +
 	`(?:slack|smtps?|generic\+https?)://[^\s"',]*|hooks\.slack\.com/[^\s"',]*|://[^/\s]*@`)
 

@@ -18,19 +18,19 @@ const (
 	minWordLength = 4
 )
 
-// remembered holds the secrets that this process has read, each with the time when it may be forgotten, or the zero time. It
-// belongs to the whole process, like the environment: any program that buoy starts can read the same files.
+// remembered holds the secrets that this process has read, each with the time when it may be forgotten, or the zero
+// time. It belongs to the whole process, like the environment: any program that buoy starts can read the same files.
 var remembered = struct {
 	sync.Mutex
 	until map[string]time.Time
 }{until: map[string]time.Time{}}
 
-// Remember makes Text remove the secrets from now on. Code that reads a secret calls it. A secret that has been replaced stays
-// known, because it may still be valid.
+// Remember makes Text remove the secrets from now on. Code that reads a secret calls it. A secret that has been
+// replaced stays known, because it may still be valid.
 func Remember(secrets ...string) { RememberUntil(time.Time{}, secrets...) }
 
-// RememberUntil is like Remember for secrets that are renewed all the time. They are forgotten after the given time, so that
-// their number stays small.
+// RememberUntil is like Remember for secrets that are renewed all the time. They are forgotten after the given time, so
+// that their number stays small.
 func RememberUntil(until time.Time, secrets ...string) {
 	remembered.Lock()
 	defer remembered.Unlock()
@@ -45,8 +45,8 @@ func RememberUntil(until time.Time, secrets ...string) {
 // plainWordPattern matches an ordinary word, such as "services" or "/production".
 var plainWordPattern = regexp.MustCompile(`^/?[a-z]{1,13}$`)
 
-// RememberLikely is like Remember for values that may be secret, such as the parts of a webhook's URL. It skips short values
-// and ordinary words.
+// RememberLikely is like Remember for values that may be secret, such as the parts of a webhook's URL. It skips short
+// values and ordinary words.
 func RememberLikely(values ...string) {
 	for _, value := range values {
 		if len(value) >= minLength && !plainWordPattern.MatchString(value) {
@@ -85,7 +85,8 @@ func listEnvironmentSecrets() (secrets []string) {
 func listSpellings(secret string, minBytes int) (spellings []string) {
 	for line := range strings.Lines(secret) {
 		if line = strings.TrimSpace(line); len(line) >= minBytes {
-			spellings = append(spellings, slices.Compact([]string{line, url.PathEscape(line), url.QueryEscape(line)})...)
+			all := []string{line, url.PathEscape(line), url.QueryEscape(line)}
+			spellings = append(spellings, slices.Compact(all)...)
 		}
 	}
 	return spellings

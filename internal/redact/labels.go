@@ -5,6 +5,10 @@ import (
 	"strings"
 )
 
+// maxJudged is how many bytes of a value decide whether it is a secret. A value that is none may contain further
+// labels, and reading all of it for each would take quadratic time.
+const maxJudged = 100
+
 // Parts of the patterns. A label and its value may each be in quotation marks, escaped or not, and in colour.
 const (
 	colour     = `\x1b\[[0-9;]*m`
@@ -19,8 +23,8 @@ const (
 	nextArgument = `["']?,?[ \t]+`
 )
 
-// labelPattern matches a name with what separates it from its value: = or :, or only spaces. Without spaces before =, spaces
-// after it mean an empty value.
+// labelPattern matches a name with what separates it from its value: = or :, or only spaces. Without spaces before =,
+// spaces after it mean an empty value.
 var labelPattern = regexp.MustCompile(`(["']?)([\w./-]+)(` + closing + `)([ \t]+=>?[ \t]*|=>?|:[ \t]*|,?[ \t]+)` +
 	`(?:` + colour + `)*`)
 
@@ -30,7 +34,8 @@ var credentialPatterns = []*regexp.Regexp{
 	// curl -u NAME:PASSWORD, but not date -u +%H:%M.
 	regexp.MustCompile(`(?:^|[\s"'])(?:-[a-zA-Z]*?[uU]|--(?:proxy-)?user)(?:=|` + nextArgument + `)?` + login),
 	regexp.MustCompile(`user ?= ?` + login), // in the configuration of curl
-	regexp.MustCompile(`-(?:b|-cookie)` + nextArgument + `('[\w.-]+=[^'\n]*|"[\w.-]+=[^"\n]*|[\w.-]+=` + word + `)`),
+	regexp.MustCompile(`curl[^\n]*?[ "']-(?:b|-cookie)` + nextArgument +
+		`('[\w.-]+=[^'\n]*|"[\w.-]+=[^"\n]*|[\w.-]+=` + word + `)`),
 	regexp.MustCompile(`Setting --\S*password \(\S*\) to ([^\n]+)`), // wget --debug
 	// A password with a slash in a URL. formPattern finds the others.
 	regexp.MustCompile(`(://[^\s/:@\[]*:[^\s/@]*[^\s/@0-9][^\s@]*@)`),
@@ -54,7 +59,7 @@ func (m *markedText) markLabelled() (values []string) {
 			}
 		}
 	}
-	read := 0 // A label inside the previous value is skipped, so that no part of the text is read over and over.
+	read := 0 // A label inside the previous secret is skipped, so that a long secret is read only once.
 	for _, at := range labelPattern.FindAllStringSubmatchIndex(m.text, -1) {
 		if at[4] < read {
 			continue
@@ -68,20 +73,21 @@ func (m *markedText) markLabelled() (values []string) {
 		if !l.announcesSecret() {
 			continue
 		}
-		start, end, isSecret := l.findValue(m.text[at[1]:])
-		read = at[1] + end
-		if isSecret {
+		rest := m.text[at[1]:]
+		if _, _, isSecret := l.findValue(rest[:min(len(rest), maxJudged)]); isSecret {
+			start, end, _ := l.findValue(rest)
+			read = at[1] + end
 			markValue(at[1]+start, read)
 		}
 	}
 	return values
 }
 
-// listParts returns a labelled value, and those of its parts that may be the secret itself: the password after a user's name,
-// the word after a scheme such as Bearer, and the first word of a quoted command such as 'PGPASSWORD=… psql'.
+// listParts returns a labelled value, and those of its parts that may be the secret itself: the password after a user's
+// name, the word after a scheme such as Bearer, and the first word of a quoted command such as 'PGPASSWORD=… psql'.
 func listParts(value string) []string {
 	first, rest, _ := strings.Cut(value, " ")
-	_, password, _ := strings.Cut(first, ":")
+	_, password, _ := strings.Cut(strings.Trim(first, ":/@"), ":") // A URL's login comes with what surrounds it.
 	if !schemePattern.MatchString(first) {
 		rest = ""
 	}
@@ -99,7 +105,7 @@ type label struct {
 // announcesSecret reports whether the label says that a secret follows.
 func (l label) announcesSecret() bool {
 	switch {
-	case placePattern.MatchString(l.name) || partyPattern.MatchString(l.name):
+	case placePattern.MatchString(l.name) || strings.HasPrefix(l.name, "--no-"):
 		return false
 	case l.separator == "=":
 		return assignedPattern.MatchString(l.name[strings.LastIndex(l.name, "/")+1:]) || l.isHeader()

@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	// anyQueryPattern matches a question mark with the rest of its word, if that is a query: the word has a slash before the
-	// question mark, or a parameter follows. So it also finds the query in the first line of a request.
+	// anyQueryPattern matches a question mark with the rest of its word, if that is a query: the word has a slash
+	// before the question mark, or a parameter follows. So it also finds the query in the first line of a request.
 	anyQueryPattern = regexp.MustCompile(`/[^\s"?]*\?([^\s"]+)|\?([\w.-]+=[^\s"]*)`)
 	// httpQueryPattern matches a whole HTTP URL that has a query.
 	httpQueryPattern = regexp.MustCompile(`(?i)https?://[^\s"?]*\?[^\s"]+`)
@@ -22,8 +22,8 @@ func (m *markedText) markQueries() {
 	}
 }
 
-// WithoutQueries returns text without the queries of its HTTP URLs. It changes nothing else, so it suits any text that a member
-// has sent or stored.
+// WithoutQueries returns text without the queries of its HTTP URLs. It changes nothing else, so it suits any text that
+// a member has sent or stored.
 func WithoutQueries(text string) string {
 	if !strings.Contains(text, "?") { // Most texts have none, and this is much faster than the pattern.
 		return text

@@ -14,8 +14,8 @@ const maxFollowed = 32
 // Text returns text with Placeholder in place of each secret.
 func Text(text string) string { return Texts(text)[0] }
 
-// Texts is like Text for texts that belong together, such as the two outputs of a program. A secret that has a label in one
-// text is removed from all.
+// Texts is like Text for texts that belong together, such as the two outputs of a program. A secret that has a label in
+// one text is removed from all.
 func Texts(texts ...string) []string {
 	var marked []*markedText
 	var labelled []string
@@ -42,8 +42,8 @@ func Texts(texts ...string) []string {
 	return results
 }
 
-// markedText is a text with a mark on each byte that belongs to a secret. All rules read the original text, so that one rule
-// cannot hide a label or a part of a secret from another.
+// markedText is a text with a mark on each byte that belongs to a secret. All rules read the original text, so that one
+// rule cannot hide a label or a part of a secret from another.
 type markedText struct {
 	text     string
 	isSecret []bool

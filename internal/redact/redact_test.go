@@ -57,12 +57,17 @@ func TestAssignments(t *testing.T) {
 		"+ curl -d ip=1&api_key=hush https://api/":                              "+ curl -d ip=1&api_key=# https://api/",
 		"failed (key=hush), exit 1":                                             "failed (key=#), exit 1",
 		"+ SSHPASS=hush consumerKey=hush":                                       "+ SSHPASS=# consumerKey=#",
-		`{"auth": "hush", "applicationKey": "hush"}`:                            `{"auth": "#", "applicationKey": "#"}`,
+		`{"auth": "hushhush", "applicationKey": "hush"}`:                        `{"auth": "#", "applicationKey": "#"}`,
 		"auth: monitor:hush":                                                    "auth: #",
 		"+ TOKEN=id12:hush:v1\n+ test id12:hush:v1":                             "+ TOKEN=#\n+ test #",
 		"+ PASSWORD='two hush words'\n+ test 'two hush words'":                  "+ PASSWORD='#'\n+ test '#'",
 		"+ sh -c 'PGPASSWORD=4f9a07c1 psql database'\n+ test 4f9a07c1 database": "+ sh -c 'PGPASSWORD=#'\n+ test # database",
 		"-H 'Authorization: Bearer 4f9a07c1' -u me:07c14f9a\n4f9a07c1 07c14f9a": "-H 'Authorization: #' -u #\n# #",
+		"+ AUTH_USER=me:hush PASSWORD_SUPERUSER=hush":                           "+ AUTH_USER=# PASSWORD_SUPERUSER=#",
+		"https://me:4f9a07c1@db/ 4f9a07c1":                                      "https#db/ #",
+		"bad credentials password=hush":                                         "bad credentials password=#",
+		`auth: "refused, with token=hush"`:                                      `auth: "refused, with token=#"`,
+		"token=" + strings.Repeat("a.", maxJudged) + "b failed":                 "token=# failed",
 		"password = hush":                                                       "password = #",
 		"password: swordfish was refused":                                       "password: # was refused",
 		"secret: hush":                                                          "secret: #",
@@ -161,6 +166,10 @@ func TestExplanationsStay(t *testing.T) {
 		"check_auth: CRITICAL - 3 servers down",
 		"Access denied (using password: YES)",
 		"+ curl -H 'Authorization: Bearer ' https://api/",
+		`{"auth":"DOWN","db":"UP"}`,
+		"auth: 10.0.0.5:8080 connection refused",
+		"PASS: 10.0.0.11 port 80",
+		"+ check -u localhost:8080 --no-password postgres -b dc=example,dc=com --token-env=HCLOUD_TOKEN",
 		"größer als 5 %",
 	} {
 		if got := Text(text); got != text {
@@ -231,10 +240,11 @@ func FuzzText(f *testing.F) {
 // repeatedTexts are the texts whose repetition is most work for one of the rules.
 var repeatedTexts = []string{
 	"+ curl -fsS -H Authorization: Bearer 4f9a07c1 https://api/v2\n", "a", "a ", "token=", "token=/a/", "token: a ", "'token=a ",
-	"'token=a' ", "token: [ ", "Authorization: Bearer   ", "user=", `token="`, "Cookie: a; b=", "-u ", "-u'", "://", "://a:a/", "/", "/?", "mysql ", "-----BEGIN PRIVATE KEY-----",
+	"'token=a' ", "token: [ ", "Authorization: Bearer   ", "user=", "AUTH_USER=", `token="`, "Cookie: a; b=", "-u ", "-u'", "://", "://a:a/", "/", "/?", "mysql ", "-----BEGIN PRIVATE KEY-----",
 }
 
-// BenchmarkText shows that the speed does not fall with the size. 4 KiB is the most that buoy reads of a program's output.
+// BenchmarkText shows that the speed does not fall with the size. 4 KiB is the most that buoy reads of a program's
+// output.
 func BenchmarkText(b *testing.B) {
 	for _, part := range repeatedTexts {
 		for _, size := range []int{4 << 10, 40 << 10, 400 << 10} {

@@ -10,23 +10,26 @@ import (
 var (
 	wordPattern   = regexp.MustCompile(`^` + word)
 	schemePattern = regexp.MustCompile(`^` + scheme + `$`)
-	// quotedPattern matches a value in quotation marks, also at the start of a list, or as Python's bytes. If the closing mark is
-	// missing, the value ends with the line.
+	// quotedPattern matches a value in quotation marks, also at the start of a list, or as Python's bytes. If the
+	// closing mark is missing, the value ends with the line.
 	quotedPattern = regexp.MustCompile(`^(?:\[\s*)?(?:"((?:[^"\\\n]|\\.)*)|\\"((?:[^"\\\n]|\\[^"\n])*)|` +
 		`[$b]?'((?:[^'\n]|'\\''|'"'"')*))`)
 	// formatPattern matches the format of printf with the rest of its line, which has the secret as an argument.
 	formatPattern = regexp.MustCompile(`^(?:[A-Za-z]+ )?%s[^\n]*`)
-	// headerValuePattern matches a value that may begin with a scheme such as Basic, and go on with parameters or cookies.
+	// headerValuePattern matches a value that may begin with a scheme such as Basic, and go on with parameters or
+	// cookies.
 	headerValuePattern = regexp.MustCompile(`^(?:` + scheme + ` +[^\s\x00-])?(?:[^\s\x00]*[,;] +[\w.-]+=)*[^\s\x00]*`)
 	// emptyHeaderPattern matches a scheme without its secret. That is the cause of the failure, and so stays readable.
-	emptyHeaderPattern = regexp.MustCompile(`^(?:Bearer|Basic)(?: *(?:[\r\n]|$)| *["'](?:\s|$)| +(?:https?://|--?[a-zA-Z]\s))`)
+	emptyHeaderPattern = regexp.MustCompile(`^(?:Bearer|Basic)(?: *(?:[\r\n]|$)| *["'](?:\s|$)|` +
+		` +(?:https?://|--?[a-zA-Z]\s))`)
 	// beforeURLPattern matches a word that is followed by a URL, which is the next argument.
 	beforeURLPattern = regexp.MustCompile(`^\S+ +https?://`)
-	// addressPattern matches what follows -u in other programs than curl.
-	addressPattern = regexp.MustCompile(`^(?:\w+://|[0-9.]{7,}:[0-9]+$)`)
+	// addressPattern matches a URL, an IP address, and a host with a port.
+	addressPattern = regexp.MustCompile(`^(?:\w+://|[0-9]+(?:\.[0-9]+){3}$|(?:localhost|[\w-]+\.[\w.-]+):[0-9]{1,5}$)`)
 )
 
-// findValue returns where the value begins and ends in rest, which is the text after the label, and whether it is a secret.
+// findValue returns where the value begins and ends in rest, which is the text after the label, and whether it is a
+// secret.
 func (l label) findValue(rest string) (start, end int, isSecret bool) {
 	if at := quotedPattern.FindStringSubmatchIndex(rest); at != nil {
 		start, end = max(at[2], at[4], at[6]), at[1]
@@ -38,7 +41,7 @@ func (l label) findValue(rest string) (start, end int, isSecret bool) {
 	first := trimPunctuation(wordPattern.FindString(rest))
 	switch {
 	case emptyHeaderPattern.MatchString(rest) || !l.isSecretValue(first, rest):
-		return 0, len(first), false
+		return 0, 0, false
 	case l.openQuote != "" && l.separator != "":
 		if end = strings.IndexAny(rest, l.openQuote+"\n"); end < 0 {
 			end = len(rest)
@@ -50,24 +53,28 @@ func (l label) findValue(rest string) (start, end int, isSecret bool) {
 	return 0, len(first), true
 }
 
-// isSecretValue reports whether the value after the label is a secret, and not a path or the beginning of an explanation. rest
-// is the text from the value on, or "" if the value is in quotation marks.
+// isSecretValue reports whether the value after the label is a secret, and not a path or the beginning of an
+// explanation. rest is the text from the value on, or "" if the value is in quotation marks.
 func (l label) isSecretValue(value, rest string) bool {
 	isOption := strings.HasPrefix(l.name, "-")
 	isScheme := l.isHeader() && strings.EqualFold(value, "token")
 	switch {
 	case value == "" || isPath(value):
 		return false
+	case partyPattern.MatchString(l.name):
+		return strings.Contains(value, ":") && !addressPattern.MatchString(value) // It may be NAME:PASSWORD.
 	case l.separator == "=":
 		return true
 	case explanationPattern.MatchString(value) && !isScheme:
 		return false
+	case l.isVague():
+		isTelling := l.isQuoted || strings.ContainsAny(value, "0123456789:")
+		return isTelling && len(value) >= minLength && !addressPattern.MatchString(value)
 	case l.isQuoted && rest == "":
 		return true
-	case l.isVague():
-		return len(value) >= minLength && strings.ContainsAny(value, "0123456789:")
 	case l.separator == ":":
-		mayBeWord := l.isHeader() || passwordPattern.MatchString(l.name) || strings.HasPrefix(strings.ToUpper(l.name), "X-")
+		mayBeWord := l.isHeader() || passwordPattern.MatchString(l.name) ||
+			strings.HasPrefix(strings.ToUpper(l.name), "X-")
 		return mayBeWord || !sentencePattern.MatchString(rest)
 	case isOption || l.isBearer():
 		return !strings.HasPrefix(value, "--") && !strings.Contains(value, "://")

@@ -33,7 +33,8 @@ hooks:
   on_backup: [/usr/local/bin/traced]
 `
 
-// TestMigrationWithSecrets follows setup's advice on a keepalived.conf with secrets, on machines whose template has additions.
+// TestMigrationWithSecrets follows setup's advice on a keepalived.conf with secrets, on machines whose template has
+// additions.
 func TestMigrationWithSecrets(t *testing.T) {
 	g, cloud := prepareMigration(t, strings.TrimSuffix(keepalivedConf, "}\n")+secretLines)
 	lb1, lb2 := g.machines[0], g.machines[1]

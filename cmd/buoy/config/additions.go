@@ -13,8 +13,8 @@ type Addition struct {
 	value any
 }
 
-// Key returns the full name of the addition, such as hooks.on_master. A check is named like checks.disk, and a key of the first
-// check of HAProxy like checks.haproxy.fall or checks.haproxy.monitor.
+// Key returns the full name of the addition, such as hooks.on_master. A check is named like checks.disk, and a key of
+// the first check of HAProxy like checks.haproxy.fall or checks.haproxy.monitor.
 func (a Addition) Key() string {
 	if len(a.path) > 2 && a.path[1] == haproxyCheckKey {
 		return "checks.haproxy." + a.path[len(a.path)-1]
@@ -31,14 +31,16 @@ func (a Addition) Compare(c *Config) (isSet, isEqual bool) {
 // AppliesToWitness reports whether the configuration of a witness has the key of the addition.
 func (a Addition) AppliesToWitness() bool { return !slices.Contains(balancerKeys, a.path[0]) }
 
-// findAdditions returns the values in edited that packaged lacks, or that differ there. Both are the mappings at path. The timers
-// count as one value, and so does each check but the template's own, because their keys depend on one another.
+// findAdditions returns the values in edited that packaged lacks, or that differ there. Both are the mappings at path.
+// The timers count as one value, and so does each check but the template's own, because their keys depend on one
+// another.
 func findAdditions(path []string, edited, packaged mapping) (found []Addition) {
 	for _, p := range edited {
 		at := append(slices.Clip(path), p.key)
 		isWhole := p.key == "timing" || (len(at) == 2 && at[0] == "checks" && p.key != haproxyCheckKey)
 		inner, isMapping := p.value.(mapping)
-		if isBareProvider := len(at) == 2 && at[0] == "provider" && len(inner) == 0; isBareProvider && packaged.findKey(p.key) < 0 {
+		isBareProvider := len(at) == 2 && at[0] == "provider" && len(inner) == 0
+		if isBareProvider && packaged.findKey(p.key) < 0 {
 			found = append(found, Addition{at, mapping{}})
 		} else if isMapping && !isWhole {
 			found = append(found, findAdditions(at, inner, packaged.findChild(p.key))...)
@@ -49,16 +51,16 @@ func findAdditions(path []string, edited, packaged mapping) (found []Addition) {
 	return found
 }
 
-// applyAdditions returns top with the additions. Their alerts are added to those of top, and their other values replace those
-// of top.
+// applyAdditions returns top with the additions. Their alerts are added to those of top, and their other values replace
+// those of top.
 func applyAdditions(top mapping, additions []Addition) mapping {
 	top = indexChecks(top)
 	for _, a := range additions {
 		value := a.value
 		if a.Key() == "alerts" {
 			present, _ := top.findValue("alerts").([]any)
-			added := slices.DeleteFunc(slices.Clone(value.([]any)), func(entry any) bool { return slices.Contains(present, entry) })
-			value = append(present, added...)
+			isPresent := func(entry any) bool { return slices.Contains(present, entry) }
+			value = append(present, slices.DeleteFunc(slices.Clone(value.([]any)), isPresent)...)
 		}
 		top = top.withValue(a.path, value)
 	}
@@ -79,7 +81,8 @@ func applyAdditions(top mapping, additions []Addition) mapping {
 // haproxyCheckKey stands for the first check of HAProxy, whatever its name. No check can have this name.
 const haproxyCheckKey = "(haproxy)"
 
-// indexChecks returns top with a mapping from names to checks in place of the list of checks, so that a path can lead to a check.
+// indexChecks returns top with a mapping from names to checks in place of the list of checks, so that a path can lead
+// to a check.
 func indexChecks(top mapping) mapping {
 	list, isList := top.findValue("checks").([]any)
 	if !isList {

@@ -62,8 +62,8 @@ func (p Problem) shortenSource() (source string, before int) {
 // Unwrap returns why the file could not be read.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Printable returns text without secrets and control characters. Operators paste secrets in place of a file name, and errors
-// are logged.
+// Printable returns text without secrets and control characters. Operators paste secrets in place of a file name, and
+// errors are logged.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

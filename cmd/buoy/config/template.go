@@ -32,19 +32,21 @@ type Template struct {
 	comments []comment
 }
 
-// ReadTemplate returns the additions in text, for which [IsTemplate] is true. name is the name of its file. If an addition is
-// not valid, the error is an *Error.
+// ReadTemplate returns the additions in text, for which [IsTemplate] is true. name is the name of its file. If an
+// addition is not valid, the error is an *Error.
 func ReadTemplate(name string, text []byte) (Template, error) {
 	d := &document{name: name, host: "template"} // Setup finds the machine's name.
 	node := d.parseYAML(text)
 	top := buildTree(node).(mapping)
 	packaged := buildTree(new(document).parseYAML([]byte(packaging.Template))).(mapping)
 
-	// The package's own values are not read, because setup replaces them. Nor is bootstrap_expect, which counts the addresses.
+	// The package's own values are not read, because setup replaces them. Nor is bootstrap_expect, which counts the
+	// addresses.
 	node.Values = slices.DeleteFunc(node.Values, func(entry *ast.MappingValueNode) bool {
 		key := entry.Key.GetToken().Value
 		isPackaged := packaged.findKey(key) >= 0 && reflect.DeepEqual(buildTree(entry.Value), packaged.findValue(key))
-		isRepeated := len(slices.Clone(top).withoutKeys(key)) < len(top)-1 // That is a mistake, which readConfig has to see.
+		// A repeated key is a mistake, which readConfig has to see.
+		isRepeated := len(slices.Clone(top).withoutKeys(key)) < len(top)-1
 		return (isPackaged || key == "bootstrap_expect") && !isRepeated
 	})
 	d.newSection("", node, findPosition(node)).readConfig()
@@ -78,8 +80,8 @@ func (t Template) FindText(key string) string {
 // comment is a comment of the operator, with the top-level key to which it belongs. key is "" at the end of the file.
 type comment struct{ key, line string }
 
-// findAddedComments returns the comments of source that the package's template lacks. A comment that begins its line belongs to
-// the next top-level key, and any other to the key in whose section it stands.
+// findAddedComments returns the comments of source that the package's template lacks. A comment that begins its line
+// belongs to the next top-level key, and any other to the key in whose section it stands.
 func findAddedComments(source string) (comments []comment) {
 	var key string
 	assigned := 0                           // The later comments wait for the next key.
@@ -102,7 +104,8 @@ func findAddedComments(source string) (comments []comment) {
 	return comments
 }
 
-// formatWithComments returns top as YAML, with the operator's comments above their keys. The comments whose key is gone come last.
+// formatWithComments returns top as YAML, with the operator's comments above their keys. The comments whose key is gone
+// come last.
 func (t Template) formatWithComments(top mapping) string {
 	above := make([]string, len(top)+1)
 	for _, c := range t.comments {

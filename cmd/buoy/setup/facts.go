@@ -119,8 +119,8 @@ func (s *Setup) refuseCopy(ctx context.Context, c *config.Config) error {
 var errNoSite = remedy.Add(errors.New("HAProxy serves no clients yet: haproxy.cfg has no frontend with a backend; nothing was changed"),
 	"add your site to it, then try again")
 
-// readConfig returns the configuration at path, or nil if the file is missing. If the file is still the package's template, it
-// returns the operator's additions instead.
+// readConfig returns the configuration at path, or nil if the file is missing. If the file is still the package's
+// template, it returns the operator's additions instead.
 func readConfig(path string) (c *config.Config, template config.Template, err error) {
 	text, err := textfile.Read(path, textfile.MaxConfig)
 	switch {

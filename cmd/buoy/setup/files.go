@@ -13,7 +13,8 @@ const daemonUser = "buoy"
 // backupSuffix ends the name under which setup keeps a buoy.yaml that it replaces.
 const backupSuffix = ".before-setup"
 
-// saveFormerConfig makes a backup of a buoy.yaml that the plan replaces, unless that is the package's unchanged template.
+// saveFormerConfig makes a backup of a buoy.yaml that the plan replaces, unless that is the package's unchanged
+// template.
 func (s *Setup) saveFormerConfig(m *machineFacts, p *plan) error {
 	if !m.template.IsEdited && !p.discardOld {
 		return nil

@@ -24,7 +24,8 @@ func refuseLosses(losses []keepalived.Loss) error {
 		return nil
 	}
 	if len(losses) == 1 {
-		return remedy.Add(fmt.Errorf("setup cannot copy %s; nothing was changed", describe(losses[0])), "%s", losses[0].Remedy)
+		return remedy.Add(fmt.Errorf("setup cannot copy %s; nothing was changed", describe(losses[0])), "%s",
+			losses[0].Remedy)
 	}
 	var lines []string
 	for _, l := range losses {
@@ -46,9 +47,9 @@ func (s *Setup) printRemarks(m *machineFacts, remarks []string) {
 	s.printText("")
 }
 
-// reviewJoinBesideKeepalived compares own, the conversion of this machine's keepalived.conf, with m.config, which has the
-// cluster's checks and hooks instead. It prints what differs. A loss is an error, unless m.config has something in its place,
-// as when the operator has moved the command into a script on the first machine.
+// reviewJoinBesideKeepalived compares own, the conversion of this machine's keepalived.conf, with m.config, which has
+// the cluster's checks and hooks instead. It prints what differs. A loss is an error, unless m.config has something in
+// its place, as when the operator has moved the command into a script on the first machine.
 func (s *Setup) reviewJoinBesideKeepalived(m *machineFacts, own *config.Config, losses []keepalived.Loss) error {
 	converted, planned := listMigratedSettings(own), listMigratedSettings(m.config)
 	var differing []string
@@ -61,8 +62,8 @@ func (s *Setup) reviewJoinBesideKeepalived(m *machineFacts, own *config.Config, 
 	for _, l := range losses {
 		isReplaced := planned[l.Setting] != nil && !reflect.DeepEqual(converted[l.Setting], planned[l.Setting])
 		if !isReplaced && l.Setting != "claim" { // The cluster's provider moves the address.
-			l.Remedy = "the cluster's " + l.Setting + " is missing, or lacks it too. Add it to buoy.yaml on the members, " +
-				"in a script, or remove it from this file if it is no longer needed"
+			l.Remedy = "the cluster does not run it either. Put it into a script, and make that the " + l.Setting +
+				" on the members, or delete this line"
 			unreplaced = append(unreplaced, l)
 		} else if !slices.Contains(differing, l.Setting) {
 			differing = append(differing, l.Setting)
@@ -72,14 +73,14 @@ func (s *Setup) reviewJoinBesideKeepalived(m *machineFacts, own *config.Config, 
 		return err
 	}
 	if len(differing) > 0 {
-		s.printText("This machine gets the cluster's settings. From its own %s, these are missing there, or differ: %s.",
-			m.keepalived.Config, strings.Join(differing, ", "))
+		s.printText("This machine gets the cluster's settings. From its own %s, these are missing there, "+
+			"or differ: %s.", m.keepalived.Config, strings.Join(differing, ", "))
 	}
 	return nil
 }
 
-// listMigratedSettings returns the settings of c that a keepalived.conf can have, by the names that [keepalived.Loss] uses. It
-// leaves out defaults, and the check of HAProxy, which setup writes itself.
+// listMigratedSettings returns the settings of c that a keepalived.conf can have, by the names that [keepalived.Loss]
+// uses. It leaves out defaults, and the check of HAProxy, which setup writes itself.
 func listMigratedSettings(c *config.Config) map[string]any {
 	settings := map[string]any{}
 	for _, check := range c.Checks {

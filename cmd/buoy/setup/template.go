@@ -13,7 +13,8 @@ import (
 
 // This file decides which of the operator's additions to the package's template get into the new buoy.yaml.
 
-// chooseAdditions returns the template with only those additions that can apply. base is the configuration without them.
+// chooseAdditions returns the template with only those additions that can apply. base is the configuration without
+// them.
 func (s *Setup) chooseAdditions(m *machineFacts, p *plan, base *config.Config) config.Template {
 	chosen := m.template
 	chosen.Additions = slices.DeleteFunc(slices.Clone(chosen.Additions), func(a config.Addition) bool {
@@ -22,8 +23,8 @@ func (s *Setup) chooseAdditions(m *machineFacts, p *plan, base *config.Config) c
 	return chosen
 }
 
-// explainMisfit returns the error for additions that make the new configuration invalid. It leaves out the positions in err,
-// because they are not those of the operator's file.
+// explainMisfit returns the error for additions that make the new configuration invalid. It leaves out the positions in
+// err, because they are not those of the operator's file.
 func (s *Setup) explainMisfit(err error) error {
 	invalid, ok := errors.AsType[*config.Error](err)
 	if !ok || len(invalid.Problems) == 0 {
@@ -36,8 +37,10 @@ func (s *Setup) explainMisfit(err error) error {
 // explainUnkept returns why setup cannot take the value of an addition, or "" if it can.
 func (s *Setup) explainUnkept(m *machineFacts, p *plan, base *config.Config, a config.Addition) string {
 	key := a.Key()
-	isSameOnAll := slices.Contains([]string{"cluster", "timing", "spread"}, key) || strings.HasSuffix(key, ".verify_interval")
-	changesAuthentication := (strings.HasPrefix(key, "tls.") && base.TLS == nil) || (key == "secret_file" && base.TLS != nil)
+	isSameOnAll := slices.Contains([]string{"cluster", "timing", "spread"}, key) ||
+		strings.HasSuffix(key, ".verify_interval")
+	changesAuthentication := (strings.HasPrefix(key, "tls.") && base.TLS == nil) ||
+		(key == "secret_file" && base.TLS != nil)
 	switch {
 	case key == "node.id":
 		return "this machine's name is " + m.name
@@ -73,6 +76,7 @@ func (s *Setup) printAdditions(m *machineFacts, p *plan, base *config.Config) {
 	var kept, replacing, unkept []string
 	for _, a := range m.template.Additions {
 		_, isInConfig := a.Compare(m.config)
+		isInConfig = isInConfig || a.Key() == "provider."+base.Provider.Kind // It only names the kind.
 		if reason := s.explainUnkept(m, p, base, a); reason != "" && !isInConfig {
 			unkept = append(unkept, "Setup does not keep your "+a.Key()+": "+reason+".")
 			continue
@@ -96,8 +100,8 @@ func (s *Setup) printAdditions(m *machineFacts, p *plan, base *config.Config) {
 	}
 }
 
-// placeSecretFile returns the path that the operator has named in the template for the cluster's secret or the API token, or
-// else usual, which is the usual name or path of that file.
+// placeSecretFile returns the path that the operator has named in the template for the cluster's secret or the API
+// token, or else usual, which is the usual name or path of that file.
 func (m *machineFacts) placeSecretFile(usual string) string {
 	named := ""
 	switch filepath.Base(usual) {

@@ -106,6 +106,19 @@ func TestJoinKeepsAdditionsButTheClustersSettings(t *testing.T) {
 	}
 }
 
+func TestJoinKeepsTheClustersKeysOfTheSameProvider(t *testing.T) {
+	f := newFakeMachine(t)
+	f.startHAProxy(siteConfig)
+	f.shared = "cluster: web\nfloating_ips: [203.0.113.10]\n" +
+		"provider: {hetzner: {verify_interval: 30s, metadata_url: 'http://127.0.0.1:1/'}}\n"
+	f.editTemplate("", "digitalocean: {}", "hetzner: {}")
+	inviteTo(f)
+	shown := f.succeeds(Options{Print: true, CodeFile: f.path("code")}, "", "verify_interval: 30s")
+	if strings.Contains(shown, "does not keep") {
+		t.Error("the provider is said to be dropped")
+	}
+}
+
 func TestMigrationKeepsAdditions(t *testing.T) {
 	f := newMachineWithKeepalived(t, vrrp.UsualUnit, mailSettings)
 	f.editTemplate(additions)

@@ -51,7 +51,8 @@ type Loss struct {
 }
 
 // adviceUseScript is the remedy for a command that holds a secret.
-const adviceUseScript = "move the command into a script that reads the secret from a file, and name that script in its place"
+const adviceUseScript = "move the command into a script that reads the secret from a file, " +
+	"and name that script in its place"
 
 // Convert converts the keepalived.conf at path. The error is an [*vrrpconf.Error] if it cannot be converted as it is, or
 // [ErrNoInstance].
@@ -153,7 +154,8 @@ func (c *conversion) writeCluster() {
 		c.writeNote(0, "%s. To separate them: --instance NAME", merged)
 		c.addRemark("%s", merged)
 	}
-	c.writeKeyWithNote(0, "cluster: "+formatScalar(name), "%s (%s); the same on all members", strings.Join(sources, ", "), c.formatPosition(c.firstSection().at))
+	c.writeKeyWithNote(0, "cluster: "+formatScalar(name), "%s (%s); the same on all members",
+		strings.Join(sources, ", "), c.formatPosition(c.firstSection().at))
 }
 
 func (c *conversion) writeNode() {
@@ -179,7 +181,8 @@ func (c *conversion) writeNode() {
 	}
 	c.memberIPs = append(c.memberIPs, address)
 	if n := c.readLast("authentication"); n != nil {
-		c.writeNote(0, "authentication (%s): members share /etc/buoy/secret instead; `buoy keygen` makes it", c.formatPosition(n.at))
+		c.writeNote(0, "authentication (%s): members share /etc/buoy/secret instead; `buoy keygen` makes it",
+			c.formatPosition(n.at))
 	}
 }
 
@@ -206,13 +209,15 @@ func (c *conversion) writePeers() {
 	}
 	c.writeKeyWithNote(0, "peers: ["+strings.Join(peers, ", ")+"]", "%s", todo)
 	if offersPair {
-		c.writeKeyWithNote(0, "pair: true", "TODO: keep this on both, or better add a third member. A pair has limits: /usr/share/doc/buoy/docs/pair.md")
+		c.writeKeyWithNote(0, "pair: true",
+			"TODO: keep this on both, or better add a third member. A pair has limits: /usr/share/doc/buoy/docs/pair.md")
 	}
 	for _, member := range c.members[1:] {
 		for _, n := range listInnerLines(member.readAll("unicast_peer")) {
 			for _, a := range c.readIPs(n) {
 				if !slices.Contains(c.memberIPs, a) && a != c.readIP(member.readLast("unicast_src_ip")) {
-					c.writeNote(0, "%s (%s) is left out: members use one network. Add it if it is another machine", a, c.formatPosition(n.at))
+					c.writeNote(0, "%s (%s) is left out: members use one network. Add it if it is another machine", a,
+						c.formatPosition(n.at))
 				}
 			}
 		}
@@ -250,7 +255,8 @@ func (c *conversion) writePriorityAndPreemption() {
 		c.writeComment(0, "state MASTER without a priority (%s) means the owner, which preempts unless it is damped", c.formatPosition(state.at))
 		ignores = "state MASTER"
 	case state.arg(1) == "MASTER":
-		c.writeNote(0, "state MASTER (%s) does not matter, in keepalived or here: the highest priority does", c.formatPosition(state.at))
+		c.writeNote(0, "state MASTER (%s) does not matter, in keepalived or here: the highest priority does",
+			c.formatPosition(state.at))
 		ignores = "state MASTER"
 	case priority == 255:
 		ignores = "priority 255"

@@ -8,8 +8,8 @@
 // function. The methods whose names begin with "read" mark the statements that they find, and others.go lists all
 // unmarked statements, so nothing is dropped silently.
 //
-// Nobody reads the comments when `buoy setup` converts. So each comment is also a remark in the [Result], unless it is written
-// as a note, and a program that is left out without a replacement is a [Loss].
+// Nobody reads the comments when `buoy setup` converts. So each comment is also a remark in the [Result], unless it is
+// written as a note, and a program that is left out without a replacement is a [Loss].
 //
 // Secrets (auth_pass, tokens on command lines) are never repeated.
 package keepalived

@@ -36,7 +36,8 @@ func (c *conversion) writeHooks() {
 					continue
 				}
 				if !wroteHeading {
-					c.writeKeyWithNote(0, "hooks:", "programs run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md")
+					c.writeKeyWithNote(0, "hooks:",
+						"programs run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md")
 					wroteHeading = true
 				}
 				if i > 0 {
@@ -49,8 +50,8 @@ func (c *conversion) writeHooks() {
 	}
 }
 
-// writeHook writes the program p of the keyword as the hook key, and returns true. Or it writes a comment on why p becomes no
-// hook, and returns false. written is the program that has become this hook already, if any.
+// writeHook writes the program p of the keyword as the hook key, and returns true. Or it writes a comment on why p
+// becomes no hook, and returns false. written is the program that has become this hook already, if any.
 func (c *conversion) writeHook(key, keyword string, p, written program) bool {
 	where := c.formatPosition(p.at)
 	c.warnAboutHAProxy(2, p, keyword)
@@ -63,8 +64,10 @@ func (c *conversion) writeHook(key, keyword string, p, written program) bool {
 	case haproxyStartStopPattern.MatchString(p.stripFolders(strings.Join(p.argv, " "))):
 		c.writeComment(2, "%s (%s) starts or stops HAProxy, which has to run on all balancers here", keyword, where)
 	case written.argv != nil:
-		problem := fmt.Sprintf("buoy runs only one program for %s, and %s has another", keyword, c.formatPosition(written.at))
-		c.reportLoss(p.at, "hook "+key, problem, "let one script call both programs, and name that script in both places")
+		problem := fmt.Sprintf("buoy runs only one program for %s, and %s has another", keyword,
+			c.formatPosition(written.at))
+		c.reportLoss(p.at, "hook "+key, problem,
+			"let one script call both programs, and name that script in both places")
 		c.writeNote(2, "TODO: %s has to run this, too: %s (%s)", key, keyword, where)
 	case holdsSecret(p.argv):
 		c.reportLoss(p.at, "hook "+key, "the command of "+keyword+" seems to hold a secret", adviceUseScript)

@@ -123,7 +123,8 @@ func (c *conversion) explainOtherHosts() {
 	case own, len(names) == 1: // With a single name, this host is presumably the other member of a pair.
 		c.writeNote(0, "For @%s. The lines for %s are left out: --host NAME converts them", c.source.Host, others)
 	default:
-		c.writeNote(0, "TODO: choose the host: --host NAME. There are lines for %s, and none for this one, %s", others, c.source.Host)
+		c.writeNote(0, "TODO: choose the host: --host NAME. There are lines for %s, and none for this one, %s",
+			others, c.source.Host)
 	}
 }
 

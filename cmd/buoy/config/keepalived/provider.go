@@ -70,7 +70,8 @@ func (c *conversion) writeLayer2(virtual []virtualAddress) {
 	}
 	c.writeFloatingIPs(ips, comment)
 	c.writeKey(0, "provider:", "")
-	c.writeKeyWithNote(2, "layer2: {interface: "+formatScalar(iface)+"}", "needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md")
+	c.writeKeyWithNote(2, "layer2: {interface: "+formatScalar(iface)+"}",
+		"needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md")
 }
 
 // explainPrefix writes a comment if keepalived adds a with a prefix, because the route to that subnet then comes and goes with a.
@@ -80,10 +81,12 @@ func (c *conversion) explainPrefix(a virtualAddress, iface string) {
 		return
 	}
 	c.result.Subnets = append(c.result.Subnets, prefix.Masked())
-	c.writeNote(0, "%s (%s): buoy adds a /%d, and no route. If no other address on %s is in %s, add a permanent route: %s dev %s",
+	c.writeNote(0,
+		"%s (%s): buoy adds a /%d, and no route. If no other address on %s is in %s, add a permanent route: %s dev %s",
 		prefix, c.formatPosition(a.line.at), a.ip.BitLen(), iface, prefix.Masked(), prefix.Masked(), iface)
 	if a.ip.Is4() {
-		c.writeNote(0, "%s needs an IPv4 address of its own too, even 169.254.7.2/32: Linux deletes its routes with its last one", iface)
+		c.writeNote(0,
+			"%s needs an IPv4 address of its own too, even 169.254.7.2/32: Linux deletes its routes with its last one", iface)
 	}
 }
 
@@ -185,7 +188,8 @@ func (c *conversion) writeMoverProvider(moving []program) {
 			todo = "the API token, in /etc/buoy/" + cloud.TokenFile
 		}
 		c.writeKeyWithNote(2, cloud.Name+": {}", "instead of %s (%s). TODO: %s", m.name, c.formatPosition(m.at), todo)
-		c.addRemark("%s (%s) no longer runs: buoy calls the API of %s itself", m.name, c.formatPosition(m.at), cloud.Title)
+		c.addRemark("%s (%s) no longer runs: buoy calls the API of %s itself", m.name, c.formatPosition(m.at),
+			cloud.Title)
 		return
 	}
 	if m.detectAPI() == "" {
@@ -203,11 +207,13 @@ func (c *conversion) writeMoverProvider(moving []program) {
 	c.writeKey(2, "command:", "")
 	if holdsSecret(claim) {
 		c.reportLoss(m.at, "claim", "the command that moves the address seems to hold a secret", adviceUseScript)
-		c.writeKeyWithNote(4, "claim: ["+formatScalar(claim[0])+`, "{ip}"]`, "TODO: its arguments (%s) hold a secret; let it read that from a file", c.formatPosition(m.at))
+		c.writeKeyWithNote(4, "claim: ["+formatScalar(claim[0])+`, "{ip}"]`,
+			"TODO: its arguments (%s) hold a secret; let it read that from a file", c.formatPosition(m.at))
 	} else {
 		c.writeKey(4, "claim: "+formatFlowList(claim), "")
 	}
 	c.addRemark("buoy runs %s (%s), but cannot verify that the address has moved until you add the key holder: "+
 		"/usr/share/doc/buoy/docs/command.md", m.name, c.formatPosition(m.at))
-	c.writeNote(4, "TODO: holder: [/a/program, \"{ip}\"], so that buoy can verify the holder: /usr/share/doc/buoy/docs/command.md")
+	c.writeNote(4,
+		"TODO: holder: [/a/program, \"{ip}\"], so that buoy can verify the holder: /usr/share/doc/buoy/docs/command.md")
 }

@@ -54,16 +54,16 @@ func (w *writer) addRemark(format string, args ...any) {
 	}
 }
 
-// writeNote writes a note on a line of its own. A note is a comment that is no remark: it only describes the file, or asks for
-// something that `buoy setup` does by itself.
+// writeNote writes a note on a line of its own. A note is a comment that is no remark: it only describes the file, or
+// asks for something that `buoy setup` does by itself.
 func (w *writer) writeNote(indent int, format string, args ...any) {
 	comment := config.Printable(fmt.Sprintf(format, args...))
 	w.countTODOs(comment)
 	fmt.Fprintf(&w.text, "%s# %s\n", strings.Repeat(" ", indent), comment)
 }
 
-// writeKeyWithNote writes a line of YAML with a note beside it, or above it if the line would be too long. The note may be
-// empty.
+// writeKeyWithNote writes a line of YAML with a note beside it, or above it if the line would be too long. The note may
+// be empty.
 func (w *writer) writeKeyWithNote(indent int, entry, format string, args ...any) {
 	entry = strings.Repeat(" ", indent) + entry
 	comment := config.Printable(fmt.Sprintf(format, args...))
