@@ -11,9 +11,9 @@ func TestRedactDropsOnlyASplitWord(t *testing.T) {
 		room       int // for the text, before the limit
 		text, want string
 	}{
-		{12, "failed: 4f9a07c1", "failed:"},
-		{16, "failed: 4f9a07c1", "failed: 4f9a07c1"},
-		{16, "failed: 4f9a07c1 again", "failed: 4f9a07c1"},
+		{12, "failed: overload", "failed:"},
+		{16, "failed: overload", "failed: overload"},
+		{16, "failed: overload again", "failed: overload"},
 		{11, "failed: größer", "failed:"},
 	} {
 		script := fmt.Sprintf("print() { printf '%%%ds%%s' '' '%s'; }; print; print >&2", maxOutput-c.room, c.text)
@@ -26,7 +26,7 @@ func TestRedactDropsOnlyASplitWord(t *testing.T) {
 }
 
 func TestRedactFollowsASecretIntoTheOtherOutput(t *testing.T) {
-	out, err := Run(t.Context(), sh("set -x; token=4f9a07c1; echo $token is refused"), nil)
+	out, err := Run(t.Context(), sh("a=4f9a b=07c1; set -x; token=$a$b; echo $token is refused"), nil)
 	stdout, stderr := out.Redact()
 	if err != nil || strings.Contains(stdout+stderr, "4f9a07c1") || !strings.Contains(stdout, "is refused") {
 		t.Errorf("got %q and %q, %v", stdout, stderr, err)
