@@ -44,6 +44,7 @@ func TestMigrationWithSecrets(t *testing.T) {
 		m.run("chmod 755 /usr/local/bin/traced; apt install --yes ./buoy_*.deb")
 		m.writeFile("/etc/buoy/buoy.yaml", m.run("cat /etc/buoy/buoy.yaml")+"\n"+templateAdditions)
 	}
+	lb1.run("chmod 600 /etc/buoy/buoy.yaml")
 	const files = "cat /etc/buoy/* /etc/haproxy/*.cfg*"
 	before := lb1.run(files)
 	shown := lb1.run("! buoy setup --yes --token-file /root/do-token 2>&1")
@@ -61,6 +62,8 @@ func TestMigrationWithSecrets(t *testing.T) {
 	for _, m := range g.machines {
 		m.runs("cat /etc/buoy/buoy.yaml; grep on_backup /etc/buoy/buoy.yaml && grep on_backup /etc/buoy/buoy.yaml.before-setup")
 	}
+
+	lb1.awaitOutput("the file stays private", "stat -c '%U %a' /etc/buoy/buoy.yaml", "buoy 600")
 
 	lb1.run("touch /run/fails")
 	awaitCloudHolder(t, cloud, 2)

@@ -36,6 +36,7 @@ func (p *plan) composeFiles(ctx context.Context, s *Setup, m *machineFacts, shar
 	}
 	m.config, m.cloud = c, clouds.Of(c.Provider.Kind)
 	p.config = config.SetupHeader + " Every key: man buoy.yaml\n" + c.Source
+	p.keepsAdditions = len(own.Template.Additions) > 0
 	p.permanentIPs = listPermanentIPs(c)
 	s.printAdditions(m, p, base)
 	if c.Pair && !p.rulesOutPair && findPairObstacle(c, nil) == "" {

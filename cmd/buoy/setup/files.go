@@ -38,6 +38,9 @@ func (s *Setup) writeFiles(p *plan) error {
 	}
 	if fileExists(s.Config) && !s.Machine.canDaemonRead(s.Config) {
 		// The template must not pass on a mode with which the daemon cannot start.
+		if p.keepsAdditions { // They may be the reason for that mode, so the file stays closed to other users.
+			return atomicfile.ReplacePrivate(s.Config, []byte(p.config), s.daemonUID)
+		}
 		if err := os.Remove(s.Config); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package setup
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -78,6 +79,21 @@ func TestFirstMachineKeepsAdditions(t *testing.T) {
 				t.Error("the backup or the secret is not where it belongs")
 			}
 		})
+	}
+}
+
+func TestAdditionsOfAPrivateTemplateStayPrivate(t *testing.T) {
+	f := newFakeMachine(t)
+	f.startHAProxy(siteConfig)
+	f.editTemplate(additions)
+	s, _ := f.prepare(Options{Yes: true, IPs: shared}, "")
+	s.Machine.canDaemonRead = func(string) bool { return false }
+	if err := s.Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	f.wantAdditions()
+	if info, err := os.Stat(s.Config); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("%v, %v", info, err)
 	}
 }
 
