@@ -62,6 +62,33 @@ func TestHolderLeavesTheAddressToAMachineThatAnswers(t *testing.T) {
 	})
 }
 
+// TestHolderLeavesASecondAddressToAnotherMachine: during a pause, the members lose each other, and the operator gives
+// only the second address away.
+func TestHolderLeavesASecondAddressToAnotherMachine(t *testing.T) {
+	testutil.SlowWithRace(t)
+	second := testIP.Next()
+	withEmptyWorld(t, func(t *testing.T, w *world) {
+		w.local, w.segment = true, newSegment(w)
+		for name, priority := range map[string]int{"lb1": 150, "lb2": 100, "lb3": 50} {
+			w.addNode(name, priority, func(n *testNode) { n.ips = append(n.ips, second) })
+		}
+		w.formCluster("lb1", "lb2", "lb3")
+		w.servedBy("lb1", 10*time.Second)
+		time.Sleep(2 * tickInterval)
+		w.pauseMoves()
+
+		w.setIsolated("lb1", true)
+		time.Sleep(5 * time.Second)
+		w.segment.stranger(second, "stranger")
+		w.setIsolated("lb1", false)
+		w.servedBy("lb1", 25*time.Second)
+		time.Sleep(time.Minute)
+		if carriers := w.segment.listCarriers(second); len(carriers) > 0 {
+			t.Errorf("%v has the second address too", carriers)
+		}
+	})
+}
+
 // TestHolderLeavesTheAddressToAMachineThatHasJustAddedIt: the other machine comes between the verification and the claim.
 func TestHolderLeavesTheAddressToAMachineThatHasJustAddedIt(t *testing.T) {
 	testutil.SlowWithRace(t)

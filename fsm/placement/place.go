@@ -84,8 +84,8 @@ func (p *placer) placementOrder() []int {
 // addr, addr is placed independently.
 func (p *placer) placeSecondary(addr, primary Address, primaryPlacement Placement) Placement {
 	target, _ := p.findMember(primaryPlacement.Member)
-	if primaryPlacement.Leave || !isEligible(target) {
-		// The primary address is merely left where it is, so there is no chosen member to join.
+	if p.Paused || primaryPlacement.Leave || !isEligible(target) {
+		// The primary address merely stays where it is, so there is no chosen member to join.
 		return p.placeAddress(addr)
 	}
 	if addr.isRefused(target) || p.isFull(addr, target) {
