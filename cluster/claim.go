@@ -64,6 +64,7 @@ func (l *loop) handleClaimResult(
 	}
 	addr.reclaimCause = ""
 	addr.wasVacant = false
+	l.noteLastSeenAt(order.IP, outcome.Instance)
 	if isStillHere && outcome.From == "" { // The Claimer has found the address on no other machine either.
 		outcome.Moved = false
 	}

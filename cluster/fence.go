@@ -122,6 +122,7 @@ func (l *loop) revalidateOrder(lead *leaderState, order fsm.Order, fromInstance 
 	addr := lead.addresses[order.IP]
 	if fromInstance != "" {
 		addr.wasVacant = false // An address that an instance has is not vacant.
+		l.noteLastSeenAt(order.IP, fromInstance)
 	}
 	if order.Code == fsm.MoveDrift {
 		// The holder should have had the address, and the Claimer wants to write. So something has moved it away. If no

@@ -95,3 +95,11 @@ func instanceOf(state fsm.State, name string) string {
 	}
 	return name
 }
+
+// noteLastSeenAt records whether instance, which has ip, is another machine than this one. The record stays while no
+// machine has the address, and outlasts the term, because an election may fall into that machine's reboot.
+func (l *loop) noteLastSeenAt(ip netip.Addr, instance string) {
+	if instance != "" {
+		l.wasElsewhere[ip] = instance != l.cfg.Member.Instance
+	}
+}

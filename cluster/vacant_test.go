@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -60,6 +61,57 @@ func TestHolderLeavesTheAddressToAMachineThatAnswers(t *testing.T) {
 		w.segment.lapse("lb1")
 		w.wantNoClaimFor(time.Minute)
 	})
+}
+
+// newFailedHAProxyCheck returns the result of a check of the kind haproxy that fails for this cause.
+func newFailedHAProxyCheck(cause string) fsm.Check {
+	return fsm.Check{Name: "haproxy", Known: true, Fault: true, Cause: cause, Service: &fsm.Service{Dead: true}}
+}
+
+// lendAddress lets another machine have the address for a minute, after lb1 has lost it.
+func (w *world) lendAddress() {
+	w.t.Helper()
+	w.segment.stranger(testIP, "stranger")
+	w.segment.lapse("lb1")
+	w.wantNoClaimFor(time.Minute)
+	w.segment.stranger(testIP, "")
+}
+
+// TestHolderWithoutHAProxyWaitsForAMachineThatHadTheAddress: that machine may only be rebooting.
+func TestHolderWithoutHAProxyWaitsForAMachineThatHadTheAddress(t *testing.T) {
+	forEachReasonToStay(t, func(_ *testing.T, w *world) {
+		lb1 := w.nodes["lb1"]
+		lb1.reportChecks(newFailedHAProxyCheck(fsm.CauseGone))
+		w.lendAddress()
+		w.wantNoClaimFor(time.Minute)
+		w.nodes["lb2"].campaign()
+		w.wantNoClaimFor(time.Minute)
+
+		lb1.passHAProxyCheck()
+		w.servedBy("lb1", 3*askTime)
+
+		// Now lb1 has had the address last.
+		time.Sleep(2 * tickInterval)
+		lb1.reportChecks(newFailedHAProxyCheck(fsm.CauseGone))
+		w.segment.lapse("lb1")
+		w.servedBy("lb1", 3*askTime)
+	})
+}
+
+func TestHolderThatMayServeGetsTheAddressBack(t *testing.T) {
+	running := fsm.Check{Name: "haproxy", Known: true, OK: true, Service: &fsm.Service{}}
+	for name, checks := range map[string][]fsm.Check{
+		"a check of the operator fails": {running, {Name: "deployed", Known: true, Fault: true}},
+		"only the check's URL fails":    {newFailedHAProxyCheck(fsm.CauseDataPath)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			forEachReasonToStay(t, func(_ *testing.T, w *world) {
+				w.nodes["lb1"].reportChecks(checks...)
+				w.lendAddress()
+				w.servedBy("lb1", 37*time.Second) // The next verification comes after 36 s at the latest.
+			})
+		})
+	}
 }
 
 // TestHolderLeavesASecondAddressToAnotherMachine: during a pause, the members lose each other, and the operator gives

@@ -82,6 +82,7 @@ func (l *loop) handleVerification(
 		holding.Instance = lastMove.To
 	}
 	addr.wasVacant = holding.Vacant
+	l.noteLastSeenAt(order.IP, holding.Instance)
 	foundAt := l.replica.State().MemberWith(holding.Instance).ID
 	step := placement.NextStep(order.To, unanswered.To, true, foundAt)
 	if step == placement.StepGiveUp {

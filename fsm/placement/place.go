@@ -221,8 +221,19 @@ func (p *placer) hasOtherEligible(holder Candidate) bool {
 // eligible. Its health does not matter, because a cloud would keep the address there too. But it must be able to lead
 // and to claim, and must not be drained.
 func (a Address) needsClaimToStay(holder Candidate) bool {
+	if a.WasElsewhere && holder.isHAProxyDown() {
+		// The machine that had the address may only be rebooting. This holder would keep it, and serve nobody.
+		return false
+	}
 	_, isRefused := a.Refused[holder.Member.ID]
 	return a.Vacant && holder.canLead() && holder.canWrite() && !holder.Drained && !isRefused
+}
+
+// isHAProxyDown reports whether the member's HAProxy has ended or hangs. An HAProxy that only fails the request for
+// the check's URL may still serve clients.
+func (c Candidate) isHAProxyDown() bool {
+	service := c.reportedService()
+	return service != nil && service.Dead && c.Report.WorstCheck().Cause != fsm.CauseDataPath
 }
 
 // isRefusedForHolder reports whether the cloud no longer has the address assigned to its holder, and refuses to assign
