@@ -2,6 +2,7 @@ package layer2
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"net"
 	"net/netip"
@@ -49,13 +50,14 @@ func buildAnnouncements(mac net.HardwareAddr, ip netip.Addr) [][]byte {
 }
 
 // buildProbe returns the frame that asks which machine has ip. The sender address of an ARP probe is empty, so
-// that no neighbour table changes (RFC 5227, section 2.1.1). A neighbour solicitation comes from source, the
-// link-local address, so that the answer is not sent to all nodes.
+// that no neighbour table changes (RFC 5227, section 2.1.1). If source is valid, the frame is an ordinary ARP request
+// from there instead. A neighbour solicitation comes from source, the link-local address, so that the answer is not
+// sent to all nodes.
 func buildProbe(mac net.HardwareAddr, source, ip netip.Addr) []byte {
 	if ip.Is6() {
 		return buildND(mac, source, solicitedNodeGroup(ip), neighborSolicitation, 0, ip)
 	}
-	return buildARP(arpRequest, mac, netip.IPv4Unspecified(), noMAC, ip)
+	return buildARP(arpRequest, mac, cmp.Or(source, netip.IPv4Unspecified()), noMAC, ip)
 }
 
 // buildProbeTo is buildProbe for a probe that goes only to the machine with the MAC address to. If to is nil, the probe goes to all

@@ -30,28 +30,44 @@ type Guard struct {
 	mu            sync.Mutex
 	routers       map[netip.Addr]router // by the floating IP that depends on it; nil unless each address has one
 	hasJustFailed bool                  // the last call of CanKeep has not found a router for each address
+	loggedCauses  map[string]bool       // why the addresses cannot be kept, since they last could be
 }
 
 // Guard returns what lets this machine keep its addresses without a majority. Call it only once.
-func (p *Provider) Guard() *Guard { return &Guard{provider: p} }
+func (p *Provider) Guard() *Guard { return &Guard{provider: p, loggedCauses: map[string]bool{}} }
 
 // CanKeep implements cluster.Guard.
 func (g *Guard) CanKeep(ctx context.Context, ips ...netip.Addr) bool {
 	if len(g.listKept()) > 0 {
 		return true // Keep is probing the routers, and there must be no further broadcasts.
 	}
-	found := g.provider.link.findRouters(ctx, ips)
-	isComplete := len(found) == len(ips)
+	found, err := g.provider.link.findRouters(ctx, ips)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
-	case isComplete:
+	case err == nil:
 		g.routers = found
 	case g.hasJustFailed: // A busy router may miss one test, and still answer the probes of Keep.
 		g.routers = nil
 	}
-	g.hasJustFailed = !isComplete
+	g.hasJustFailed = err != nil
+	if !errors.Is(err, context.Canceled) { // The daemon is stopping.
+		g.logTestResult(err)
+	}
 	return g.routers != nil
+}
+
+// logTestResult logs each cause once for which the addresses cannot be kept, and when they can be kept again. err is
+// the result of the last test. The caller holds g.mu.
+func (g *Guard) logTestResult(err error) {
+	switch {
+	case err == nil && len(g.loggedCauses) > 0:
+		clear(g.loggedCauses)
+		g.provider.log.Info("keep_without_majority works now")
+	case g.routers == nil && !g.loggedCauses[err.Error()]:
+		g.loggedCauses[err.Error()] = true
+		g.provider.log.Warn("keep_without_majority cannot work", "error", err)
+	}
 }
 
 // routerOf returns the router on which ip depends, or the zero router.

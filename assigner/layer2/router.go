@@ -1,13 +1,18 @@
 package layer2
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
 // router is a gateway on the segment that has answered a probe.
@@ -16,12 +21,28 @@ type router struct {
 	mac net.HardwareAddr
 }
 
-// findRouters returns, for each of ips that has one, the router whose answers show that this machine hears the segment. That is a
-// gateway of the address's family or, if the interface has none, of the other family.
-func (l *link) findRouters(ctx context.Context, ips []netip.Addr) map[netip.Addr]router {
+// CheckRouters returns why a Guard could not keep o.IPs on o.Interface now, with a remedy, or nil if it could. It needs
+// CAP_NET_RAW. Without that, the error is [os.ErrPermission].
+func CheckRouters(ctx context.Context, o Options) error {
+	l, err := openLink(o.Interface)
+	if err != nil {
+		return err
+	}
+	defer l.close()
+	if _, err := l.findRouters(ctx, o.IPs); err == nil {
+		return nil
+	}
+	_, err = l.findRouters(ctx, o.IPs) // A Guard overlooks a single failure too.
+	return err
+}
+
+// findRouters returns, for each of ips, the router whose answers show that this machine hears the segment. That is a
+// gateway of the address's family or, if the interface has none, of the other family. It fails if an address has no
+// such router.
+func (l *link) findRouters(ctx context.Context, ips []netip.Addr) (map[netip.Addr]router, error) {
 	attrs, err := l.readUsableAttrs()
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	found := map[netip.Addr]router{}
 	for _, is4 := range []bool{true, false} {
@@ -33,32 +54,96 @@ func (l *link) findRouters(ctx context.Context, ips []netip.Addr) map[netip.Addr
 		if len(gateways) == 0 {
 			gateways = l.listGateways(attrs.Index, !is4)
 		}
-		if r, answers := l.probeGateways(ctx, gateways); answers {
-			for _, ip := range inFamily {
-				found[ip.Unmap()] = r
-			}
+		r, err := l.chooseRouter(ctx, gateways, ips)
+		if err != nil {
+			return nil, err
+		}
+		for _, ip := range inFamily {
+			found[ip.Unmap()] = r
 		}
 	}
-	return found
+	return found, nil
 }
 
-// probeGateways returns the first of the gateways that answers a probe to all machines, and then a probe to its own MAC address,
-// as the guard sends it.
-func (l *link) probeGateways(ctx context.Context, gateways []netip.Addr) (r router, answers bool) {
+// chooseRouter returns the first of the gateways that passes testGateway. If none does, it returns the first error.
+func (l *link) chooseRouter(ctx context.Context, gateways, floatingIPs []netip.Addr) (router, error) {
+	if len(gateways) == 0 {
+		return router{}, remedy.Add(fmt.Errorf("interface %s has no route through a gateway", l.name),
+			"add one, or remove the key")
+	}
+	var firstErr error
 	for _, gateway := range gateways {
-		attrs, source, err := l.findProbeSource(gateway)
-		if err != nil {
-			continue
+		r, err := l.testGateway(ctx, gateway, floatingIPs)
+		if err == nil {
+			return r, nil
 		}
-		mac, _ := probeAddress(ctx, attrs, source, gateway, nil) // After an error, there is no answer.
-		if mac == nil {
-			continue
+		firstErr = cmp.Or(firstErr, err)
+	}
+	return router{}, firstErr
+}
+
+// testGateway returns gateway as a router if it answers both kinds of the guard's probes: one to all machines, and one
+// to its own MAC address. An ordinary request would not do. A network may pass that and still drop probes, and the
+// guard would then not find another machine that has the floating IP.
+func (l *link) testGateway(ctx context.Context, gateway netip.Addr, floatingIPs []netip.Addr) (router, error) {
+	attrs, source, err := l.findProbeSource(gateway)
+	if err != nil {
+		return router{}, err
+	}
+	noAnswer := l.newSilentRouterError(gateway)
+	if gateway.Is4() {
+		if err := l.checkMayProbe(ctx, attrs, gateway, floatingIPs); err != nil {
+			return router{}, err
 		}
-		if again, _ := probeAddress(ctx, attrs, source, gateway, mac); again != nil {
-			return router{gateway, mac}, true
+		noAnswer = remedy.Add(fmt.Errorf("the router %s does not answer probes on %s", gateway, l.name),
+			"make sure that it runs, and that no filter or port security drops ARP from 0.0.0.0. Otherwise remove the key")
+	}
+	mac, err := probeAddress(ctx, attrs, source, gateway, nil)
+	if mac != nil {
+		var again net.HardwareAddr
+		if again, err = probeAddress(ctx, attrs, source, gateway, mac); again != nil {
+			return router{gateway, mac}, nil
 		}
 	}
-	return router{}, false
+	if err == nil || errors.Is(err, unix.ENOBUFS) { // That is how a filter on this machine drops a frame.
+		return router{}, noAnswer
+	}
+	return router{}, err
+}
+
+// checkMayProbe returns an error unless the IPv4 gateway answers an ordinary ARP request. An ARP probe also says that
+// its sender wants the address, so a booting router that is checking its own address would give it up (RFC 5227,
+// section 2.1.1). If the interface has no address from which to send that request, the probe is the only test.
+func (l *link) checkMayProbe(
+	ctx context.Context, attrs *netlink.LinkAttrs, gateway netip.Addr, floatingIPs []netip.Addr,
+) error {
+	own, err := l.findOwnAddressInSubnet(attrs.Index, gateway, floatingIPs)
+	if !own.IsValid() {
+		return err
+	}
+	if mac, err := probeAddress(ctx, attrs, own, gateway, nil); mac == nil {
+		return cmp.Or(err, l.newSilentRouterError(gateway))
+	}
+	return nil
+}
+
+func (l *link) newSilentRouterError(gateway netip.Addr) error {
+	return remedy.Add(fmt.Errorf("the router %s does not answer on %s", gateway, l.name),
+		"check the router, and the routes of %s: %s", l.name, remedy.Commandf("ip route show table all dev %s", l.name))
+}
+
+// findOwnAddressInSubnet returns an address of the interface with this index whose subnet contains gateway, or the
+// zero address. It never returns a floating IP, which keepalived may have added: a request from there would draw the
+// clients to this machine.
+func (l *link) findOwnAddressInSubnet(index int, gateway netip.Addr, floatingIPs []netip.Addr) (netip.Addr, error) {
+	list, err := l.listAddresses()
+	for _, entry := range list {
+		own := toNetipAddr(entry)
+		if entry.LinkIndex == index && entry.Contains(gateway.AsSlice()) && !slices.Contains(floatingIPs, own) {
+			return own, nil
+		}
+	}
+	return netip.Addr{}, err
 }
 
 // listGateways returns the gateways of the widest routes through the interface with this index, which are usually its default routes.

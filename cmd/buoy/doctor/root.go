@@ -22,11 +22,13 @@ type AsRoot struct {
 	// Validated says that HAProxy has tested its files. Invalid is why it would not start with them.
 	Validated bool
 	Invalid   error
+	// CannotKeep is why keep_without_majority cannot work. It is nil if the key works, or is off.
+	CannotKeep error
 }
 
 // ExamineAsRoot returns what only root can find out about the node that cfg configures.
 func ExamineAsRoot(ctx context.Context, cfg *config.Config) AsRoot {
-	found := AsRoot{Sites: hostcheck.FindSiteNames(ctx, cfg, true)}
+	found := AsRoot{Sites: hostcheck.FindSiteNames(ctx, cfg, true), CannotKeep: checkKeeping(ctx, cfg)}
 	ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
 	defer cancel()
 	found.HAProxy = findHAProxy(ctx, cfg)

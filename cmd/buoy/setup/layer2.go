@@ -143,12 +143,7 @@ func findHolderOnLink(ctx context.Context, iface string, ip netip.Addr) (mac str
 
 // canKeepOnLink reports whether a router on the interface answers the probe on which keep_without_majority depends.
 func canKeepOnLink(ctx context.Context, iface string, ips []netip.Addr) bool {
-	p, err := layer2.New(layer2.Options{Interface: iface})
-	if err != nil {
-		return false
-	}
-	defer p.Close()
-	return p.Guard().CanKeep(ctx, ips...)
+	return layer2.CheckRouters(ctx, layer2.Options{Interface: iface, IPs: ips}) == nil
 }
 
 // findInterface returns the interface with this address, and its network.
