@@ -27,13 +27,17 @@ func (f *File) ListMovedIPs() (moved []netip.Addr) {
 			}
 		}
 	}
+	root := f.Root
+	if f.hasMistake || lacksOpeningBrace(root) {
+		root = regroupByKeywords(root)
+	}
 	hasVirtualIPs := false
-	for _, instance := range f.Root.findAll("vrrp_instance") {
+	for _, instance := range root.findAll("vrrp_instance") {
 		virtual := listVirtualIPs(instance)
 		moved, hasVirtualIPs = append(moved, virtual...), hasVirtualIPs || len(virtual) > 0
 		addArguments(instance, len(virtual) > 0)
 	}
-	for _, group := range f.Root.findAll("vrrp_sync_group") {
+	for _, group := range root.findAll("vrrp_sync_group") {
 		addArguments(group, hasVirtualIPs)
 	}
 	return moved

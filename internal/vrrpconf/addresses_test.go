@@ -19,6 +19,8 @@ func TestListMovedIPs(t *testing.T) {
 		{"a sequence", virtual("~SEQ(N, 1, 2) 10.0.0.${N}"), "[10.0.0.1 10.0.0.2]", nil},
 		{"another host", virtual("@lb1 10.0.0.1\n@lb2 10.0.0.2"), "[10.0.0.1]", nil},
 		{"includes four deep", "include {a,x}", "[10.0.0.1]", []string{"a", "include b", "b", "include c", "c", "include d", "d", virtual("10.0.0.1")}},
+		{"an interface from the environment", virtual("10.0.0.1 dev ${_ENV CARD}\n10.0.0.2"), "[10.0.0.1 10.0.0.2]", nil},
+		{"outside of its instance", instance("") + "virtual_ipaddress { 10.0.0.1 }", "[]", nil},
 		{"a comment", virtual("# 10.0.0.1\n! 10.0.0.2"), "[]", nil},
 		{"an argument", instance(`notify_master "/assign-ip 203.0.113.10 101"`), "[203.0.113.10]", nil},
 		{"an argument beside a placeholder", instance("virtual_ipaddress { 10.0.0.1 }\nnotify \"/assign-ip 203.0.113.10\""), "[10.0.0.1 203.0.113.10]", nil},
@@ -38,6 +40,44 @@ func TestListMovedIPs(t *testing.T) {
 		}
 		if got := fmt.Sprint(file.ListMovedIPs()); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+// TestListMovedIPsAfterAMistake has files with which keepalived 2.2.7 adds the addresses.
+func TestListMovedIPsAfterAMistake(t *testing.T) {
+	const earlier = "vrrp_instance DB {\nvirtual_ipaddress {\n10.0.0.9\n}\n}\n"
+	const clean = earlier + `vrrp_instance WEB {
+		unicast_peer {
+			10.0.0.3
+		}
+		authentication {
+			auth_pass secret
+		}
+		virtual_ipaddress {
+			10.0.0.1/24
+			10.0.0.2
+		}
+		notify_master "/assign-ip 203.0.113.10 10.0.0.4"
+	}
+	static_ipaddress {
+		10.0.0.5
+	}
+	`
+	for name, changes := range map[string][]string{
+		"a { in the password":             {"secret", "sec{ret"},
+		"two in the password":             {"secret", "sec{{ret"},
+		"no { after vrrp_instance":        {"WEB {", "WEB"},
+		"no { after authentication":       {"authentication {", "authentication"},
+		"no { after virtual_ipaddress":    {"\tvirtual_ipaddress {", "virtual_ipaddress"},
+		"two after virtual_ipaddress":     {"\tvirtual_ipaddress {", "virtual_ipaddress { {"},
+		"no } after an earlier instance":  {"}\n}\n", "}\n"},
+		"a stray { and a missing one":     {"secret", "sec{ret", "WEB {", "WEB"},
+		"an undefined variable as a name": {"DB {", "${NAME} {"},
+	} {
+		file, _ := Parse(writeConf(t, strings.NewReplacer(changes...).Replace(clean)), "lb1")
+		if got, want := fmt.Sprint(file.ListMovedIPs()), "[10.0.0.9 10.0.0.1 10.0.0.2 203.0.113.10]"; got != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
 		}
 	}
 }

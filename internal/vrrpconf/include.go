@@ -25,7 +25,7 @@ func (s *source) expandInclude(at Position, pattern string, depth int) error {
 	}
 	var read []string
 	for _, p := range patterns {
-		paths, err := filepath.Glob(p)
+		paths, err := globVisible(p)
 		if err != nil {
 			return at.Errorf("include: %w", err)
 		}
@@ -46,6 +46,24 @@ func (s *source) expandInclude(at Position, pattern string, depth int) error {
 	return nil
 }
 
+// globVisible returns the paths that match pattern as in glob(3), which keepalived uses: a wildcard does not match the
+// dot at the beginning of a hidden file or folder.
+func globVisible(pattern string) ([]string, error) {
+	paths, err := filepath.Glob(pattern)
+	return slices.DeleteFunc(paths, func(path string) bool { return matchesDotByWildcard(pattern, path) }), err
+}
+
+// matchesDotByWildcard reports whether a name in path begins with a dot, and its part of pattern with a wildcard.
+func matchesDotByWildcard(pattern, path string) bool {
+	pattern, path = filepath.Clean(pattern), filepath.Clean(path)
+	for ; pattern != filepath.Dir(pattern); pattern, path = filepath.Dir(pattern), filepath.Dir(path) {
+		if filepath.Base(path)[0] == '.' && strings.IndexAny(filepath.Base(pattern), "*?[") == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // isBehindClosedFolder reports whether pattern leads through a folder that this process may not read. Glob skips such folders silently.
 func isBehindClosedFolder(pattern string) bool {
 	parent := filepath.Dir(pattern)
@@ -56,7 +74,7 @@ func isBehindClosedFolder(pattern string) bool {
 	if strings.ContainsAny(filepath.Base(pattern), "*?[") {
 		access |= unix.R_OK
 	}
-	folders, _ := filepath.Glob(parent) // The caller has checked the pattern.
+	folders, _ := globVisible(parent) // The caller has checked the pattern.
 	isClosed := func(folder string) bool {
 		info, err := os.Stat(folder)
 		return err == nil && info.IsDir() && unix.Faccessat(unix.AT_FDCWD, folder, access, unix.AT_EACCESS) != nil

@@ -221,8 +221,8 @@ func (s *source) expandLine(at Position, line string, depth, steps int) error {
 		}
 		return nil
 	}
-	if found := undefinedVariablePattern.FindString(quotationPattern.ReplaceAllString(line, "")); found != "" {
-		s.noteMistake(at.Errorf(TemplateErrorFormat, found))
+	if err := at.validateReferences(line); err != nil {
+		s.noteMistake(err)
 		return nil
 	}
 	// include, includer, includem and so on differ only in what keepalived checks.
@@ -244,8 +244,26 @@ func (s *source) expandLine(at Position, line string, depth, steps int) error {
 	return s.expandLine(at, strings.TrimSpace(line[i+1:]), depth, steps)
 }
 
-// findBrace returns the index of the first brace outside of "...", or len(line) if there is no such brace.
+// validateReferences returns an error if line refers to an undefined variable. A value of keepalived's environment is
+// an error only if it hides what the line is, or which files it includes. The caller may not need any other value.
+func (p Position) validateReferences(line string) error {
+	found := FindEnvironmentReference(line)
+	if found != "" && (strings.Contains(firstWord(line), "${_ENV") || strings.HasPrefix(line, "include")) {
+		return p.Errorf(EnvironmentErrorFormat, found)
+	}
+	line = quotationPattern.ReplaceAllString(environmentPattern.ReplaceAllString(line, ""), "")
+	if found := undefinedVariablePattern.FindString(line); found != "" {
+		return p.Errorf(TemplateErrorFormat, found)
+	}
+	return nil
+}
+
+// findBrace returns the index of the first brace outside of "..." and ${_ENV ...}, or len(line) if there is no such
+// brace.
 func findBrace(line string) int {
+	line = environmentPattern.ReplaceAllStringFunc(line, func(found string) string {
+		return strings.Repeat(" ", len(found))
+	})
 	quoted := false
 	for i := range len(line) {
 		switch line[i] {

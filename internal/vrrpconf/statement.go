@@ -20,6 +20,8 @@ type File struct {
 	IsPartial bool
 	// ChangedAt is the time of the newest file.
 	ChangedAt time.Time
+
+	hasMistake bool // Parse has returned an error
 }
 
 // Statement is a line of the configuration, and the statements of its block if it has one.
@@ -52,6 +54,7 @@ func Parse(path, host string) (*File, error) {
 	if open := b.open[len(b.open)-1]; open != file.Root {
 		s.noteMistake(open.At.Errorf("%s: found { without its }", open.Words[0]))
 	}
+	file.hasMistake = s.mistake != nil
 	return file, s.mistake
 }
 

@@ -84,6 +84,12 @@ func TestRead(t *testing.T) {
 		{"what follows a brace", "a { @lb2 b }\n}\nc { @lb1 d }", "a{}; c{d}", nil},
 		{"a random number", "a ${_RANDOM 7 9} ${_RANDOM}", "a|7|0", nil},
 		{"an include with a choice", "a { include {x,{y,z}}.conf\n}", "a{1; 2}", []string{"x.conf", "1", "z.conf", "2"}},
+		{"the environment", "a { b ${_ENV C}/d }\ne ${_ENV F} {\n}", "a{b|${_ENV|C}/d}; e|${_ENV|F}{}", nil},
+		{
+			"hidden files", "include */*.conf\ninclude d/?old\ninclude d/[.]old", "shown",
+			[]string{"d/a.conf", "shown", "d/.old.conf", "a", "d/.old", "b", ".git/a.conf", "c"},
+		},
+		{"hidden files by name", "include .d/*\ninclude {.a,.b*}", "d; a; b", []string{".d/x", "d", ".a", "a", ".bb", "b"}},
 		{
 			"includes", "a\ninclude d/*.conf\nincludea none\nb", "a; x; ./d/z; y; b",
 			[]string{"d/1.conf", "x\ninclude ../z", "d/2.conf", "y", "z", "./d/z"},

@@ -11,6 +11,15 @@ var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*`)
 // randomPattern matches ${_RANDOM MIN MAX}. MIN is as good as any other result.
 var randomPattern = regexp.MustCompile(`\$\{_RANDOM +([0-9]+)[ 0-9]*\}`)
 
+// environmentPattern matches ${_ENV NAME}. It stays in the text, because only keepalived has that environment.
+var environmentPattern = regexp.MustCompile(`\$\{_ENV\s+\w+\s*\}`)
+
+// FindEnvironmentReference returns the first ${_ENV NAME} in text, or "" if there is none.
+func FindEnvironmentReference(text string) string { return environmentPattern.FindString(text) }
+
+// EnvironmentErrorFormat says that the value of the reference %s is needed.
+const EnvironmentErrorFormat = "found %s: buoy cannot see keepalived's environment; write the value in its place"
+
 // parseDefinition splits $NAME=VALUE.
 func parseDefinition(line string) (name, value string, ok bool) {
 	rest, ok := strings.CutPrefix(line, "$")

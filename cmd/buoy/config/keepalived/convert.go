@@ -71,6 +71,7 @@ func Convert(path string, o Options) (*Result, error) {
 		return nil, err
 	}
 	c.writeConfig()
+	c.rejectEnvironmentReferences(file)
 	if c.err != nil {
 		return nil, c.err
 	}
@@ -180,11 +181,14 @@ func (c *conversion) writeNode() {
 		c.writeKey(2, "listen: "+formatIP(address, true), "")
 	}
 	c.memberIPs = append(c.memberIPs, address)
-	if n := c.readLast("authentication"); n != nil {
-		c.writeNote(0, "authentication (%s): members share /etc/buoy/secret instead; `buoy keygen` makes it",
-			c.formatPosition(n.at))
+	if n := c.readLast(authenticationBlocks...); n != nil {
+		c.writeNote(0, "%s (%s): members share /etc/buoy/secret instead; `buoy keygen` makes it",
+			n.keyword(), c.formatPosition(n.at))
 	}
 }
+
+// authenticationBlocks are the blocks of an instance that the members' secret replaces.
+var authenticationBlocks = []string{"authentication", "auth_hmac"}
 
 // writePeers writes the other members. Two members need a third or, in a cloud, the key pair.
 func (c *conversion) writePeers() {

@@ -66,12 +66,49 @@ func TestMistakes(t *testing.T) {
 		{"vrrp_instance {\n}", ":1: vrrp_instance: found no name"},
 		{"vrrp_script x {\nscript\n}\n" + instance + "track_script { x }\n}", ":2: script: found no command"},
 		{"vrrp_script x {\nscript a\nweight 1000\n}\n" + instance + "track_script { x }\n}", `:3: weight: found weight "1000"`},
+		{instance + "priority ${_ENV PRIORITY}\n}", ":2: priority: found ${_ENV PRIORITY}: buoy cannot see"},
+		{instance + "state ${_ENV STATE}\n}", ":2: state: found ${_ENV STATE}: buoy cannot see"},
+		{instance + "virtual_ipaddress { ${_ENV VIP}/24 }\n}", ":2: found ${_ENV VIP}: buoy cannot see"},
+		{instance + "virtual_ipaddress { 10.0.0.1 dev ${_ENV CARD} }\n}", ":2: 10.0.0.1: found ${_ENV CARD}: buoy"},
+		{instance + "notify_backup \"/tell ${_ENV WHOM}\"\n}", ":2: notify_backup: found ${_ENV WHOM}: buoy"},
+		{"vrrp_script x {\nscript \"/ask ${_ENV PORT}\"\n}\n" + instance + "track_script { x }\n}", ":2: script: found ${_ENV PORT}"},
+		{"include ${_ENV FOLDER}/*.conf", ":1: found ${_ENV FOLDER}: buoy cannot see"},
+		{instance + "auth_pass ${_ENV PASSWORD:-hunter2}\n}", ":2: found ${_ENV : this is a template"},
 		{"global_defs {\n}", "nothing to convert"},
 	} {
 		_, err := Convert(writeConf(t, c.text), Options{Host: "lb1"})
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v; want %s", c.text, err, c.want)
 		}
+	}
+}
+
+func TestEnvironmentWhereBuoyNeedsNoValue(t *testing.T) {
+	r, err := Convert(writeConf(t, `global_defs {
+		router_id ${_ENV HOSTNAME}
+	}
+	$KEYS=${_ENV CREDENTIALS_DIRECTORY}
+	vrrp_instance WEB {
+		interface eth0
+		auth_hmac {
+			key 1 file:${_ENV CREDENTIALS_DIRECTORY}/vrrp51
+			key 2 file:${KEYS}/vrrp52
+			key 3 hex:hunter2
+			active_key 1
+		}
+		authentication { auth_pass ${_ENV PASSWORD} }
+		virtual_ipaddress { 10.0.0.100 }
+	}
+	vrrp_instance DB {
+		notify_backup "/tell ${_ENV WHOM}"
+		virtual_ipaddress { 10.0.0.9 }
+	}`), Options{Host: "lb1", Instance: "WEB"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	isWrong := strings.Contains(r.YAML, "_ENV") || strings.Contains(r.YAML, "hunter2")
+	if isWrong || len(r.Missing) > 0 || !strings.Contains(r.YAML, "10.0.0.100") {
+		t.Errorf("missing: %q, in:\n%s", r.Missing, r.YAML)
 	}
 }
 

@@ -78,7 +78,7 @@ var unsupported = map[string]string{
 // instanceKeywords lists the settings of a vrrp_instance that buoy has too. If such a statement is still unread at the
 // end, it stands outside of an instance.
 var instanceKeywords = strings.Fields(`track_script track_process track_interface virtual_ipaddress virtual_ipaddress_excluded
-	unicast_peer authentication interface state priority nopreempt preempt_delay advert_int
+	unicast_peer authentication auth_hmac interface state priority nopreempt preempt_delay advert_int
 	notify notify_master notify_backup notify_fault notify_stop`)
 
 // explainUnreadStatements writes comments for the statements on which no setting of buoy depends, for the skipped units

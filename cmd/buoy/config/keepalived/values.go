@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,10 +22,37 @@ func (c *conversion) recordError(n *statement, format string, args ...any) {
 	if c.err != nil {
 		return
 	}
-	if found := placeholderPattern.FindString(n.text); found != "" {
+	if found := vrrpconf.FindEnvironmentReference(n.text); found != "" {
+		format, args = vrrpconf.EnvironmentErrorFormat, []any{found}
+	} else if found := placeholderPattern.FindString(n.text); found != "" {
 		format, args = vrrpconf.TemplateErrorFormat, []any{found}
 	}
 	c.err = n.at.Errorf("%s: %s", config.Printable(n.words[0]), fmt.Sprintf(format, args...))
+}
+
+// rejectEnvironmentReferences records an error if buoy.yaml depends on a value that keepalived takes from its
+// environment. section is the file, or a statement whose block is read line by line.
+func (c *conversion) rejectEnvironmentReferences(section *statement) {
+	for _, n := range section.inner {
+		isSkipped := slices.ContainsFunc(c.skippedUnits, func(u unit) bool {
+			return slices.Contains(u.listSections(), n)
+		})
+		isReplaced := slices.Contains(authenticationBlocks, n.keyword()) || slices.Contains(c.replacedPrograms, n.at)
+		if isSkipped || isReplaced || (!n.read && !n.isSection) {
+			continue
+		}
+		lines := []*statement{n}
+		if n.isSection {
+			c.rejectEnvironmentReferences(n)
+		} else {
+			lines = append(lines, n.inner...)
+		}
+		for _, line := range lines {
+			if found := vrrpconf.FindEnvironmentReference(line.text); found != "" {
+				c.recordError(line, vrrpconf.EnvironmentErrorFormat, found)
+			}
+		}
+	}
 }
 
 // readInt returns the value of n, or def if there is no such statement.
