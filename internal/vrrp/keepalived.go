@@ -36,31 +36,39 @@ func mayAnyMove(root string, all []Keepalived, ip netip.Addr) bool {
 	})
 }
 
-// FindCompetitor returns a keepalived that runs or is enabled, and the first of ips that it is known to move. Setup's list counts only
-// while it is newer than the configuration, because a false warning would never end.
-func FindCompetitor(root string, ips []netip.Addr) (competitor Keepalived, ip netip.Addr, found bool) {
-	if !isInstalled(root) { // Each daemon asks all the time, and a look at all processes takes milliseconds.
-		return Keepalived{}, netip.Addr{}, false
-	}
-	for _, k := range findRunningOrEnabled(root) {
-		config := k.readConfig(root)
-		if list := readList(root); list.changedAt.After(config.changedAt) {
-			config.ips = append(config.ips, list.ips...)
-		}
-		if i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return slices.Contains(config.ips, ip) }); i >= 0 {
-			return k, ips[i], true
-		}
-	}
-	return Keepalived{}, netip.Addr{}, false
+// Competitor is a keepalived that is known to move a floating IP.
+type Competitor struct {
+	Keepalived
+	IP netip.Addr
+	// IsOnlyListed says that only setup's list has IP. Either a script moves the address, or this process cannot read
+	// the configuration, or the list is out of date.
+	IsOnlyListed bool
 }
 
-// AdviseOnList returns a sentence, after a full stop, on what to do if setup's list is out of date. It returns "" if keepalived's
-// configuration has ip too.
-func AdviseOnList(root string, ip netip.Addr) string {
-	if slices.ContainsFunc(findRunningOrEnabled(root), func(k Keepalived) bool { return slices.Contains(k.readConfig(root).ips, ip) }) {
-		return ""
+// FindCompetitor returns a keepalived that runs or is enabled, and is known to move one of ips. It prefers one whose
+// configuration has the address. Setup's list counts only while it is newer than the configuration, because a false
+// warning would never end.
+func FindCompetitor(root string, ips []netip.Addr) (competitor Competitor, found bool) {
+	if !isInstalled(root) { // Each daemon asks all the time, and a look at all processes takes milliseconds.
+		return Competitor{}, false
 	}
-	return ". If keepalived no longer moves that address, delete " + ListPath + " instead"
+	for _, k := range findRunningOrEnabled(root) {
+		config, list := k.readConfig(root), readList(root)
+		if ip, isConfigured := config.findFirst(ips); isConfigured {
+			return Competitor{Keepalived: k, IP: ip}, true
+		}
+		if ip, isListed := list.findFirst(ips); isListed && !found && list.changedAt.After(config.changedAt) {
+			competitor, found = Competitor{Keepalived: k, IP: ip, IsOnlyListed: true}, true
+		}
+	}
+	return competitor, found
+}
+
+// IsConfigured reports whether this process sees ip in the configuration of a keepalived that runs or is enabled.
+func IsConfigured(ip netip.Addr) bool {
+	return slices.ContainsFunc(findRunningOrEnabled(""), func(k Keepalived) bool {
+		return slices.Contains(k.readConfig("").ips, ip)
+	})
 }
 
 // movedIPs is what keepalived's configuration or setup's list says.
@@ -68,6 +76,16 @@ type movedIPs struct {
 	ips        []netip.Addr
 	changedAt  time.Time // zero if that is not known
 	isComplete bool      // all files were read and understood
+}
+
+// findFirst returns the first of ips that m has.
+func (m movedIPs) findFirst(ips []netip.Addr) (first netip.Addr, found bool) {
+	for _, ip := range ips {
+		if slices.Contains(m.ips, ip) {
+			return ip, true
+		}
+	}
+	return netip.Addr{}, false
 }
 
 // readConfig returns the addresses that the configuration of k shows to this process.

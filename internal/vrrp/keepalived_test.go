@@ -64,7 +64,7 @@ const (
 
 // judge returns whether there is a warning, and whether the daemon leaves the address to keepalived.
 func (m *machine) judge() (warns, yields bool) {
-	_, _, warns = FindCompetitor(m.root, []netip.Addr{floatingIP})
+	_, warns = FindCompetitor(m.root, []netip.Addr{floatingIP})
 	return warns, mayAnyMove(m.root, findRunningOrEnabled(m.root), floatingIP)
 }
 
@@ -90,6 +90,18 @@ func TestConfigurationAndList(t *testing.T) {
 		"a sample is left over":      {[]string{localProgram, "", localConfig, sample, usualConfig, movesIt}, true, true},
 		"files include one another":  {[]string{usualConfig, "include *.conf", include, "include *.conf", ListPath, listed}, true, true},
 		"there is no configuration":  {[]string{ListPath, listed}, false, false},
+		"a brace in the password": {
+			[]string{usualConfig, strings.Replace(movesIt, "\n", "\nauthentication {\nauth_pass a{b\n}\n", 1)}, true, true,
+		},
+		"a hidden file has it": {
+			[]string{usualConfig, "include *.d/*", "/etc/keepalived/conf.d/.old.conf", movesIt}, false, false,
+		},
+		"a newer file has a key from the environment": {
+			[]string{ListPath, listed, usualConfig, "vrrp_instance DB {\nauth_hmac {\nkey 1 ${_ENV KEY}\n}\n}"}, false, false,
+		},
+		"a newer file has an address from the environment": {
+			[]string{ListPath, listed, usualConfig, "vrrp_instance WEB {\nvirtual_ipaddress { ${_ENV VIP} }\n}"}, false, true,
+		},
 		"the unit has another file": {
 			[]string{usualConfig, movesIt, "/etc/inner.conf", movesOther, "/etc/default/keepalived", `DAEMON_ARGS="-D -f /etc/inner.conf"`}, false, false,
 		},
@@ -207,15 +219,17 @@ func TestAKeepalivedInAnotherNetworkDoesNotCount(t *testing.T) {
 	}
 }
 
-func TestTheAdviceNamesTheListIfOnlyTheListHasTheAddress(t *testing.T) {
+func TestAConfigurationCountsBeforeTheList(t *testing.T) {
 	t.Parallel()
-	for config, want := range map[string]bool{callsOnly: true, movesIt: false} {
-		m := newMachine(t)
-		m.enable(UsualUnit)
-		m.write(usualConfig, config)
-		m.write(ListPath, listed)
-		if got := AdviseOnList(m.root, floatingIP); strings.Contains(got, ListPath) != want {
-			t.Errorf("%q: %q", config, got)
-		}
+	m := newMachine(t)
+	m.write("/etc/inner.conf", movesOther)
+	m.write(usualConfig, movesIt)
+	m.write(ListPath, listed)
+	m.enable(UsualUnit)
+	m.run("inner", "keepalived -f /etc/inner.conf")
+	m.run(UsualUnit, "keepalived")
+	k, _ := FindCompetitor(m.root, []netip.Addr{netip.MustParseAddr("fd00::100"), floatingIP})
+	if k.Unit != UsualUnit || k.IP != floatingIP || k.IsOnlyListed {
+		t.Errorf("found %+v", k)
 	}
 }

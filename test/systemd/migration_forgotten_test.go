@@ -72,3 +72,38 @@ func TestMigrationFindsAnyKeepalived(t *testing.T) {
 		t.Error("want a warning, and a cluster")
 	}
 }
+
+// TestMigrationBesideAStrayBrace: keepalived forgives the brace, so the daemon must start beside it, and warn of it.
+func TestMigrationBesideAStrayBrace(t *testing.T) {
+	n := prepareOwnNetwork(t, "10.114.0.100")
+	lb1, lb2 := n.machines[0], n.machines[1]
+	n.setUp()
+	for _, m := range []*machine{lb2, lb1} {
+		m.run(`cd /etc/keepalived; sed -i 's/^ *virtual_router_id.*/&\nauthentication {\nauth_pass a{b\n}/' keepalived.conf
+			chmod 644 keepalived.conf; rm /etc/buoy/keepalived-ips; systemctl reload keepalived`)
+	}
+	n.awaitCarriedOnlyBy(lb1)
+	lb1.run("systemctl restart buoy")
+	n.awaitWatched(lb1)
+	lb1.run("buoy resume")
+	n.machines[2].awaitFindingCode(view.HealthWarning, view.Keepalived, nil)
+}
+
+// TestMigrationLeavesAStaleList: keepalived stays for an inner address, and the floating IP's file is deleted.
+func TestMigrationLeavesAStaleList(t *testing.T) {
+	n := prepareOwnNetwork(t, "10.114.0.100")
+	lb1, lb2 := n.machines[0], n.machines[1]
+	lb2.run(`cd /etc/keepalived; mkdir -m 755 conf.d; mv keepalived.conf conf.d/web.conf; cp conf.d/web.conf conf.d/.old.conf
+		echo 'include conf.d/*.conf' >keepalived.conf; chmod 644 keepalived.conf conf.d/web.conf conf.d/.old.conf
+		sed 's/VI_1/DB/; s/id 51/id 9/; s/0.100/0.99/' conf.d/web.conf >inner; chmod 644 inner`)
+	n.setUp()
+	lb2.run("cd /etc/keepalived; rm conf.d/web.conf; mv inner conf.d/inner.conf; systemctl restart keepalived")
+	lb1.run("buoy resume && systemctl disable --now keepalived")
+	finding := lb1.awaitFindingCode(view.HealthWarning, view.Keepalived, lb2)
+	lb1.runAndLog("buoy status")
+	if len(finding.Commands) != 2 {
+		t.Fatalf("want both remedies: %s", finding.Text)
+	}
+	lb2.run(finding.Commands[1])
+	n.awaitOnlyHolder(lb1)
+}

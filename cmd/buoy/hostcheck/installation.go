@@ -89,13 +89,20 @@ func FindForgottenKeepalived(root, member string, status view.Status) []view.Fin
 	for _, a := range status.Addresses {
 		ips = append(ips, a.IP)
 	}
-	k, ip, found := vrrp.FindCompetitor(root, ips)
+	k, found := vrrp.FindCompetitor(root, ips)
 	if !found {
 		return nil
 	}
-	f := view.NewSharedFinding(view.Keepalived, member, "keepalived is running or enabled on {subject}, and its configuration has %s too", ip)
+	const runs = "keepalived is running or enabled on {subject}, "
 	disable := remedy.Commandf("sudo systemctl disable --now %s", cmp.Or(k.Unit, vrrp.UsualUnit))
-	return []view.Finding{f.Advise("turn it off there: %s%s", disable, vrrp.AdviseOnList(root, ip))}
+	if !k.IsOnlyListed {
+		f := view.NewSharedFinding(view.Keepalived, member, runs+"and its configuration has %s too", k.IP)
+		return []view.Finding{f.Advise("turn it off there: %s", disable)}
+	}
+	f := view.NewSharedFinding(view.Keepalived, member,
+		runs+"and may move %s too. buoy sees that address only in setup's list, %s", k.IP, vrrp.ListPath)
+	return []view.Finding{f.Advise("if keepalived still moves the address, perhaps by a script, turn keepalived off "+
+		"there: %s. Otherwise delete the list there: %s", disable, remedy.Commandf("sudo rm %s", vrrp.ListPath))}
 }
 
 // HAProxyHost returns this machine's addresses in the form that package haproxycfg takes.
