@@ -18,6 +18,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/peernet"
 	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/oneline"
@@ -62,6 +63,7 @@ type Machine struct {
 	findHolder    func(ctx context.Context, iface string, ip netip.Addr) (mac string, holder assigner.Instance, err error)
 	listAddresses func(iface string) (addresses []netip.Prefix, exists bool)
 	canKeep       func(ctx context.Context, iface string, ips []netip.Addr) bool // whether keep_without_majority would work
+	findFirewall  func() hostcheck.Firewall
 	checkListen   func(ctx context.Context, address string) error
 }
 
@@ -73,7 +75,7 @@ func ThisMachine() Machine {
 		findCloud:     func(ctx context.Context) (clouds.Cloud, assigner.Place, bool) { return wiring.FindCloud(ctx, "") },
 		findInterface: findInterface, findHolder: findHolderOnLink, checkListen: peernet.CheckListen,
 		findKeepaliveds: func() []vrrp.Keepalived { return vrrp.FindRunning("") },
-		listAddresses:   listAddresses, canKeep: canKeepOnLink,
+		listAddresses:   listAddresses, canKeep: canKeepOnLink, findFirewall: hostcheck.FindFirewall,
 		unitMentions: unitMentions, credentialDir: "/run/credentials/buoy.service",
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/api"
@@ -45,6 +46,7 @@ type fakeMachine struct {
 
 	addresses   []netip.Prefix // of eth0
 	hasNoRouter bool
+	firewall    hostcheck.Firewall
 	keepaliveds []vrrp.Keepalived // those that run
 
 	shared string         // the configuration that it gets with a code
@@ -292,6 +294,7 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 		listAddresses:   func(string) ([]netip.Prefix, bool) { return f.addresses, true },
 		findKeepaliveds: func() []vrrp.Keepalived { return f.keepaliveds },
 		canKeep:         func(context.Context, string, []netip.Addr) bool { return !f.hasNoRouter },
+		findFirewall:    func() hostcheck.Firewall { return f.firewall },
 		checkListen:     func(context.Context, string) error { return nil },
 	}
 	return s, shown

@@ -37,6 +37,13 @@ func TestFirstMachine(t *testing.T) {
 	f.wantActions()
 }
 
+func TestFirstMachineWithAFirewall(t *testing.T) {
+	f := newFakeMachine(t)
+	f.firewall.Name = "ufw"
+	f.startHAProxy(siteConfig)
+	f.succeeds(Options{Yes: true, IPs: shared}, "", "ufw allow 7400/tcp", f.expand("ufw allow PORT/tcp"))
+}
+
 func TestStoppedHAProxyOnANewMachine(t *testing.T) {
 	f := newFakeMachine(t)
 	f.fails(Options{Yes: true, IPs: shared}, "", "\n    sudo systemctl start haproxy\n")
