@@ -42,8 +42,9 @@ func (s *selfReport) get() (fsm.Member, fsm.Report) {
 	return s.member, s.report
 }
 
-// update lets do modify the report. It returns the report, and whether it says anything new. A change in the outputs of
-// the checks alone does not count as new.
+// update lets do modify the report. It returns the report, and whether it says anything new. Of a check, only Missing
+// and TimedOut count, and what it changes in the health, the priority or the faults of the Service. So neither its
+// output nor OK alone makes a report new. The leader gets both with its next poll.
 func (s *selfReport) update(do func(report *fsm.Report)) (report fsm.Report, changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,7 +65,7 @@ func (s *selfReport) update(do func(report *fsm.Report)) (report fsm.Report, cha
 	return s.report, changed
 }
 
-// setChecks replaces the checks and reports whether anything but their outputs changed.
+// setChecks replaces the checks and reports whether that makes the report new, as update defines it.
 func (s *selfReport) setChecks(checks []fsm.Check, returning bool, detect time.Duration) (fsm.Report, bool) {
 	return s.update(func(report *fsm.Report) {
 		was := *report
