@@ -14,6 +14,8 @@ var (
 	AddressBlocks = []string{"virtual_ipaddress", "virtual_ipaddress_excluded"}
 	// MasterPrograms run when this machine becomes the master.
 	MasterPrograms = []string{"notify_master", "notify"}
+	// sections are the blocks in which these stand.
+	sections = []string{"vrrp_instance", "vrrp_sync_group"}
 )
 
 // ListMovedIPs returns the addresses that keepalived moves, as far as f itself shows: the virtual addresses, and those that the
@@ -27,25 +29,41 @@ func (f *File) ListMovedIPs() (moved []netip.Addr) {
 			}
 		}
 	}
-	root := f.Root
-	if f.hasMistake || lacksOpeningBrace(root) {
-		root = regroupByKeywords(root)
-	}
 	hasVirtualIPs := false
-	for _, instance := range root.findAll("vrrp_instance") {
+	for _, instance := range f.Root.findSections("vrrp_instance") {
 		virtual := listVirtualIPs(instance)
 		moved, hasVirtualIPs = append(moved, virtual...), hasVirtualIPs || len(virtual) > 0
 		addArguments(instance, len(virtual) > 0)
 	}
-	for _, group := range root.findAll("vrrp_sync_group") {
+	for _, group := range f.Root.findSections("vrrp_sync_group") {
 		addArguments(group, hasVirtualIPs)
 	}
 	return moved
 }
 
-// findAll returns the statements with one of the keywords in the block of s.
-func (s *Statement) findAll(keywords ...string) []*Statement {
-	return slices.DeleteFunc(slices.Clone(s.Inner), func(inner *Statement) bool { return !slices.Contains(keywords, inner.Words[0]) })
+// findSections returns the sections with this keyword at any depth below s. keepalived ignores a stray {, as in a
+// password, and reads on after an instance that lacks its }. The lines after such a mistake are too deep in this tree.
+func (s *Statement) findSections(keyword string) (found []*Statement) {
+	for _, inner := range s.Inner {
+		if inner.Words[0] == keyword {
+			found = append(found, inner)
+		}
+		found = append(found, inner.findSections(keyword)...)
+	}
+	return found
+}
+
+// findAll returns the statements with one of the keywords at any depth below s, except those of a further section.
+func (s *Statement) findAll(keywords ...string) (found []*Statement) {
+	for _, inner := range s.Inner {
+		if slices.Contains(keywords, inner.Words[0]) {
+			found = append(found, inner)
+		}
+		if !slices.Contains(sections, inner.Words[0]) {
+			found = append(found, inner.findAll(keywords...)...)
+		}
+	}
+	return found
 }
 
 // listVirtualIPs returns the addresses in the AddressBlocks of an instance, except link-local ones, which only VRRP needs.

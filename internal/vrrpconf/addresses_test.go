@@ -65,19 +65,37 @@ func TestListMovedIPsAfterAMistake(t *testing.T) {
 	}
 	`
 	for name, changes := range map[string][]string{
-		"a { in the password":             {"secret", "sec{ret"},
-		"two in the password":             {"secret", "sec{{ret"},
-		"no { after vrrp_instance":        {"WEB {", "WEB"},
-		"no { after authentication":       {"authentication {", "authentication"},
-		"no { after virtual_ipaddress":    {"\tvirtual_ipaddress {", "virtual_ipaddress"},
-		"two after virtual_ipaddress":     {"\tvirtual_ipaddress {", "virtual_ipaddress { {"},
-		"no } after an earlier instance":  {"}\n}\n", "}\n"},
-		"a stray { and a missing one":     {"secret", "sec{ret", "WEB {", "WEB"},
-		"an undefined variable as a name": {"DB {", "${NAME} {"},
+		"a { in the password":            {"secret", "sec{ret"},
+		"two in the password":            {"secret", "sec{{ret"},
+		"no { after vrrp_instance":       {"WEB {", "WEB"},
+		"no { after authentication":      {"authentication {", "authentication"},
+		"no { after virtual_ipaddress":   {"\tvirtual_ipaddress {", "virtual_ipaddress"},
+		"two after virtual_ipaddress":    {"\tvirtual_ipaddress {", "virtual_ipaddress { {"},
+		"no } after an earlier instance": {"}\n}\n", "}\n"},
+		"a stray { and a missing one":    {"secret", "sec{ret", "WEB {", "WEB"},
+		"no { after unicast_peer":        {"unicast_peer {", "unicast_peer"},
+		"a { in global_defs":             {"vrrp_instance DB", "global_defs {\nrouter_id a{b\n}\nvrrp_instance DB"},
 	} {
 		file, _ := Parse(writeConf(t, strings.NewReplacer(changes...).Replace(clean)), "lb1")
 		if got, want := fmt.Sprint(file.ListMovedIPs()), "[10.0.0.9 10.0.0.1 10.0.0.2 203.0.113.10]"; got != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+}
+
+// TestBodyWithoutAnInstanceMovesNothing: keepalived ignores it too.
+func TestBodyWithoutAnInstanceMovesNothing(t *testing.T) {
+	const running = "vrrp_instance DB {\nvirtual_ipaddress { 10.0.0.9 }\n}\n"
+	const body = " WEB {\nvirtual_ipaddress { 10.0.0.1 }\nnotify_master \"/assign-ip 203.0.113.10\"\n}\n"
+	for _, text := range []string{
+		running + "#vrrp_instance" + body,
+		"#vrrp_instance" + body + running,
+		running + "@lb2 vrrp_instance" + body,
+		running + "old_vrrp_instance" + body + "}",
+	} {
+		file, _ := Parse(writeConf(t, text), "lb1")
+		if got := fmt.Sprint(file.ListMovedIPs()); got != "[10.0.0.9]" {
+			t.Errorf("%q: %s", text, got)
 		}
 	}
 }

@@ -247,12 +247,12 @@ func (s *source) expandLine(at Position, line string, depth, steps int) error {
 // validateReferences returns an error if line refers to an undefined variable. A value of keepalived's environment is
 // an error only if it hides what the line is, or which files it includes. The caller may not need any other value.
 func (p Position) validateReferences(line string) error {
+	unquoted := quotationPattern.ReplaceAllString(line, "")
 	found := FindEnvironmentReference(line)
-	if found != "" && (strings.Contains(firstWord(line), "${_ENV") || strings.HasPrefix(line, "include")) {
+	if found != "" && (strings.Contains(firstWord(unquoted), "${_ENV") || strings.HasPrefix(line, "include")) {
 		return p.Errorf(EnvironmentErrorFormat, found)
 	}
-	line = quotationPattern.ReplaceAllString(environmentPattern.ReplaceAllString(line, ""), "")
-	if found := undefinedVariablePattern.FindString(line); found != "" {
+	if found := undefinedVariablePattern.FindString(environmentPattern.ReplaceAllString(unquoted, "")); found != "" {
 		return p.Errorf(TemplateErrorFormat, found)
 	}
 	return nil

@@ -3,6 +3,7 @@ package vrrpconf
 import (
 	"cmp"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -20,8 +21,6 @@ type File struct {
 	IsPartial bool
 	// ChangedAt is the time of the newest file.
 	ChangedAt time.Time
-
-	hasMistake bool // Parse has returned an error
 }
 
 // Statement is a line of the configuration, and the statements of its block if it has one.
@@ -54,7 +53,6 @@ func Parse(path, host string) (*File, error) {
 	if open := b.open[len(b.open)-1]; open != file.Root {
 		s.noteMistake(open.At.Errorf("%s: found { without its }", open.Words[0]))
 	}
-	file.hasMistake = s.mistake != nil
 	return file, s.mistake
 }
 
@@ -66,25 +64,42 @@ type builder struct {
 
 // addLine adds a statement, or begins or ends a block.
 func (b *builder) addLine(at Position, text string) error {
-	in := b.open[len(b.open)-1]
 	switch {
 	case strings.TrimSpace(text) == "": // A line of no-break spaces has no word, and each Statement has one.
 	case text == "{" && b.last == nil:
 		return at.Errorf("found { where a word is expected")
 	case text == "{":
-		b.last.IsBlock = true
-		b.open = append(b.open, b.last)
-		b.last = nil
+		b.beginBlock()
 	case text == "}" && len(b.open) == 1:
 		return at.Errorf("found } without its {")
 	case text == "}":
 		b.open = b.open[:len(b.open)-1]
 		b.last = nil
 	default:
+		if b.last != nil && isAlwaysBlock(b.last.Words) { // keepalived forgives the missing {.
+			b.beginBlock()
+		}
+		in := b.open[len(b.open)-1]
 		b.last = &Statement{At: at, Text: text, Words: splitWords(text)}
 		in.Inner = append(in.Inner, b.last)
 	}
 	return nil
+}
+
+// beginBlock begins the block of the last statement.
+func (b *builder) beginBlock() {
+	b.last.IsBlock = true
+	b.open = append(b.open, b.last)
+	b.last = nil
+}
+
+// innerBlocks are the keywords that begin a block inside of one of the sections.
+var innerBlocks = strings.Fields(`auth_hmac authentication group track_bfd track_file track_interface track_process
+	track_script unicast_peer virtual_ipaddress virtual_ipaddress_excluded virtual_routes virtual_rules`)
+
+// isAlwaysBlock reports whether a line with these words begins a section, or a block inside of it.
+func isAlwaysBlock(words []string) bool {
+	return slices.Contains(sections, words[0]) || (len(words) == 1 && slices.Contains(innerBlocks, words[0]))
 }
 
 // splitWords splits text at spaces, except within "...". A missing closing " is assumed at the end of the line.

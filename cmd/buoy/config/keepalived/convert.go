@@ -71,7 +71,7 @@ func Convert(path string, o Options) (*Result, error) {
 		return nil, err
 	}
 	c.writeConfig()
-	c.rejectEnvironmentReferences(file)
+	c.rejectEnvironmentReferences()
 	if c.err != nil {
 		return nil, c.err
 	}

@@ -86,6 +86,13 @@ func TestMistakes(t *testing.T) {
 func TestEnvironmentWhereBuoyNeedsNoValue(t *testing.T) {
 	r, err := Convert(writeConf(t, `global_defs {
 		router_id ${_ENV HOSTNAME}
+		notification_email { "${_ENV TO}" }
+		notification_email_from "${_ENV FROM}"
+		smtp_server ${_ENV MAIL}
+		smtp_alert
+	}
+	vrrp_script unused {
+		script "/ask ${_ENV PORT}"
 	}
 	$KEYS=${_ENV CREDENTIALS_DIRECTORY}
 	vrrp_instance WEB {

@@ -30,26 +30,25 @@ func (c *conversion) recordError(n *statement, format string, args ...any) {
 	c.err = n.at.Errorf("%s: %s", config.Printable(n.words[0]), fmt.Sprintf(format, args...))
 }
 
-// rejectEnvironmentReferences records an error if buoy.yaml depends on a value that keepalived takes from its
-// environment. section is the file, or a statement whose block is read line by line.
-func (c *conversion) rejectEnvironmentReferences(section *statement) {
-	for _, n := range section.inner {
-		isSkipped := slices.ContainsFunc(c.skippedUnits, func(u unit) bool {
-			return slices.Contains(u.listSections(), n)
-		})
-		isReplaced := slices.Contains(authenticationBlocks, n.keyword()) || slices.Contains(c.replacedPrograms, n.at)
-		if isSkipped || isReplaced || (!n.read && !n.isSection) {
+// rejectEnvironmentReferences records an error if a converted instance, group or check has a value that keepalived
+// takes from its environment, and that buoy.yaml needs. Of global_defs, only the mail settings would matter, and
+// writeAlerts leaves a TODO for those.
+func (c *conversion) rejectEnvironmentReferences() {
+	for _, section := range c.file.inner {
+		if !section.isSection || section.keyword() == "global_defs" {
 			continue
 		}
-		lines := []*statement{n}
-		if n.isSection {
-			c.rejectEnvironmentReferences(n)
-		} else {
-			lines = append(lines, n.inner...)
+		needed := []*statement{section}
+		for _, n := range section.inner {
+			isReplaced := slices.Contains(authenticationBlocks, n.keyword()) ||
+				slices.Contains(c.replacedPrograms, n.at)
+			if n.read && !isReplaced {
+				needed = append(append(needed, n), n.inner...)
+			}
 		}
-		for _, line := range lines {
-			if found := vrrpconf.FindEnvironmentReference(line.text); found != "" {
-				c.recordError(line, vrrpconf.EnvironmentErrorFormat, found)
+		for _, n := range needed {
+			if found := vrrpconf.FindEnvironmentReference(n.text); found != "" {
+				c.recordError(n, vrrpconf.EnvironmentErrorFormat, found)
 			}
 		}
 	}
