@@ -100,8 +100,12 @@ func TestHolderWithoutHAProxyWaitsForAMachineThatHadTheAddress(t *testing.T) {
 
 func TestHolderThatMayServeGetsTheAddressBack(t *testing.T) {
 	running := fsm.Check{Name: "haproxy", Known: true, OK: true, Service: &fsm.Service{}}
+	notDeployed := fsm.Check{Name: "deployed", Known: true, Fault: true}
+	weighted := newFailedHAProxyCheck(fsm.CauseDataPath)
+	weighted.Fault, weighted.Weight = false, -60
 	for name, checks := range map[string][]fsm.Check{
-		"a check of the operator fails": {running, {Name: "deployed", Known: true, Fault: true}},
+		"a check of the operator fails": {running, notDeployed},
+		"both fail":                     {weighted, notDeployed},
 		"only the check's URL fails":    {newFailedHAProxyCheck(fsm.CauseDataPath)},
 	} {
 		t.Run(name, func(t *testing.T) {

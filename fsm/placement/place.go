@@ -80,8 +80,8 @@ func (p *placer) placementOrder() []int {
 }
 
 // placeSecondary places addr, a floating IP other than the first, on the same member as the first (primary) floating
-// IP. primary is the current state of that first IP, and primaryPlacement its new place. If that member cannot take
-// addr, addr is placed independently.
+// IP. primary is the current state of that first IP, and primaryPlacement its new place. During a pause, or if that
+// member cannot take addr, addr is placed independently.
 func (p *placer) placeSecondary(addr, primary Address, primaryPlacement Placement) Placement {
 	target, _ := p.findMember(primaryPlacement.Member)
 	if p.Paused || primaryPlacement.Leave || !isEligible(target) {
@@ -233,7 +233,8 @@ func (a Address) needsClaimToStay(holder Candidate) bool {
 // the check's URL may still serve clients.
 func (c Candidate) isHAProxyDown() bool {
 	service := c.reportedService()
-	return service != nil && service.Dead && c.Report.WorstCheck().Cause != fsm.CauseDataPath
+	failsOnlyURL := func(check fsm.Check) bool { return check.Cause == fsm.CauseDataPath }
+	return service != nil && service.Dead && !slices.ContainsFunc(c.Report.Checks, failsOnlyURL)
 }
 
 // isRefusedForHolder reports whether the cloud no longer has the address assigned to its holder, and refuses to assign
