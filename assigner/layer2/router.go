@@ -96,7 +96,8 @@ func (l *link) testGateway(ctx context.Context, gateway netip.Addr, floatingIPs 
 			return router{}, err
 		}
 		noAnswer = remedy.Add(fmt.Errorf("the router %s does not answer probes on %s", gateway, l.name),
-			"make sure that it runs, and that no filter or port security drops ARP from 0.0.0.0. Otherwise remove the key")
+			"make sure that it runs, and that no filter or port security drops ARP from 0.0.0.0. "+
+				"Otherwise remove the key")
 	}
 	mac, err := probeAddress(ctx, attrs, source, gateway, nil)
 	if mac != nil {

@@ -98,11 +98,16 @@ func TestHistoryAfterKeepalivedRouterChecksItsAddress(t *testing.T) {
 	runOnHost(t, "ip", "link", "set", "router", "master", "vpc", "up")
 	lb3.writeFile("/etc/systemd/network/router.network", checkingRouter)
 	// The machine has no udev, for which systemd-networkd waits unless /sys is read-only.
-	lb3.run("chmod 644 /etc/systemd/network/router.network; mount -o remount,bind,ro /sys; systemctl start systemd-networkd")
+	lb3.run(`chmod 644 /etc/systemd/network/router.network; mount -o remount,bind,ro /sys
+		systemctl set-environment SYSTEMD_LOG_LEVEL=debug; systemctl start systemd-networkd`)
 	for range 4 { // Each start of the daemon tests the router, whose check takes 4 to 7 s.
 		lb2.run("systemctl reset-failed buoy; systemctl restart buoy; sleep 0.5")
 	}
 	testutil.Eventually(t, "the router has its address", func() bool { return lb3.carries("10.114.0.254") })
+	log := lb3.run("journalctl --unit systemd-networkd --grep IPv4ACD")
+	if strings.Contains(log, "Conflict") {
+		t.Fatalf("the router has found a conflict, and waits a minute after ten of them:\n%s", log)
+	}
 	// Otherwise the tests have come too late.
 	lb2.awaitOutput("the router was silent", "journalctl --unit buoy", "the router 10.114.0.254 does not answer")
 }
