@@ -33,5 +33,5 @@ func SplitAdvice(err error) (fact string, advice Advice) {
 	if !ok {
 		return err.Error(), Advice{}
 	}
-	return strings.Replace(err.Error(), e.Error(), e.error.Error(), 1), e.remedy
+	return strings.ReplaceAll(err.Error(), e.Error(), e.error.Error()), e.remedy // Joined errors may repeat it.
 }

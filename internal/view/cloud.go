@@ -85,11 +85,16 @@ func (s Status) cannotWriteFindings(m Member) []Finding {
 	if m.Report.ClaimRemedy == "" {
 		return []Finding{f.withSearchAdvice(adviceRunDoctor)}
 	}
+	return []Finding{f.adviseOnSubject(remedyFormat, m.claimAdvice())}
+}
+
+// claimAdvice returns the remedy that m reports for its claim fault.
+func (m Member) claimAdvice() remedy.Advice {
 	advice := remedy.Advice{Text: m.Report.ClaimRemedy}
 	if m.Report.ClaimCommand != "" {
 		advice.Commands = []string{m.Report.ClaimCommand}
 	}
-	return []Finding{f.adviseOnSubject(remedyFormat, advice)}
+	return advice
 }
 
 // unconfirmedFinding returns the warning that the leader's requests about addr fail.
