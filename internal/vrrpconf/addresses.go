@@ -14,7 +14,7 @@ var (
 	AddressBlocks = []string{"virtual_ipaddress", "virtual_ipaddress_excluded"}
 	// MasterPrograms run when this machine becomes the master.
 	MasterPrograms = []string{"notify_master", "notify"}
-	// sections are the blocks in which these stand.
+	// sections are the blocks that contain addresses and programs.
 	sections = []string{"vrrp_instance", "vrrp_sync_group"}
 )
 

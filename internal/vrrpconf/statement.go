@@ -51,6 +51,9 @@ func Parse(path, host string) (*File, error) {
 	}
 	s.noteMistake(s.expandFile(path, 0))
 	if open := b.open[len(b.open)-1]; open != file.Root {
+		if block := b.firstBraceless; block != nil {
+			s.noteMistake(block.At.Errorf("%s: found no {; write its lines between { and }", block.Words[0]))
+		}
 		s.noteMistake(open.At.Errorf("%s: found { without its }", open.Words[0]))
 	}
 	return file, s.mistake
@@ -60,6 +63,8 @@ func Parse(path, host string) (*File, error) {
 type builder struct {
 	open []*Statement // the blocks that are not closed yet, beginning with the file itself
 	last *Statement   // the statement whose block a { would begin
+
+	firstBraceless *Statement // the first block that has begun without a {
 }
 
 // addLine adds a statement, or begins or ends a block.
@@ -76,7 +81,8 @@ func (b *builder) addLine(at Position, text string) error {
 		b.open = b.open[:len(b.open)-1]
 		b.last = nil
 	default:
-		if b.last != nil && isAlwaysBlock(b.last.Words) { // keepalived forgives the missing {.
+		if b.lacksBrace() { // keepalived forgives that.
+			b.firstBraceless = cmp.Or(b.firstBraceless, b.last)
 			b.beginBlock()
 		}
 		in := b.open[len(b.open)-1]
@@ -97,9 +103,16 @@ func (b *builder) beginBlock() {
 var innerBlocks = strings.Fields(`auth_hmac authentication group track_bfd track_file track_interface track_process
 	track_script unicast_peer virtual_ipaddress virtual_ipaddress_excluded virtual_routes virtual_rules`)
 
-// isAlwaysBlock reports whether a line with these words begins a section, or a block inside of it.
-func isAlwaysBlock(words []string) bool {
-	return slices.Contains(sections, words[0]) || (len(words) == 1 && slices.Contains(innerBlocks, words[0]))
+// lacksBrace reports whether the last statement begins a section or one of the innerBlocks, so that a { must follow.
+// Inside of such a block, the same word is a name.
+func (b *builder) lacksBrace() bool {
+	if b.last == nil {
+		return false
+	}
+	keyword, in := b.last.Words[0], b.open[len(b.open)-1]
+	isInList := len(in.Words) > 0 && slices.Contains(innerBlocks, in.Words[0])
+	isInnerBlock := len(b.last.Words) == 1 && slices.Contains(innerBlocks, keyword) && !isInList
+	return isInnerBlock || slices.Contains(sections, keyword)
 }
 
 // splitWords splits text at spaces, except within "...". A missing closing " is assumed at the end of the line.

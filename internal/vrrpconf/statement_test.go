@@ -58,6 +58,8 @@ func TestRead(t *testing.T) {
 		{"quotes", `script "/a b" 'c d'`, `script|/a b|'c|d'`, nil},
 		{"braces anywhere", "a {b 1\nc}\nd\n{\n}\n", "a{b|1; c}; d{}", nil},
 		{"braces in quotes", `a "{" {` + "\n}", "a|{{}", nil},
+		{"a missing {", "vrrp_instance V\nauthentication\na\n}\nb\n}", "vrrp_instance|V{authentication{a}; b}", nil},
+		{"a name like a block", "track_script {\ngroup\na\n}", "track_script{group; a}", nil},
 		{"Windows", "a {\r\n b\r\n}\r\n", "a{b}", nil},
 		{"this host", "@lb1 a\n@lb2 b\n@^lb1 c\n@^lb2 d", "a; d", nil},
 		{

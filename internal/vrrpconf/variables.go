@@ -18,7 +18,8 @@ var environmentPattern = regexp.MustCompile(`\$\{_ENV\s+\w+\s*\}`)
 func FindEnvironmentReference(text string) string { return environmentPattern.FindString(text) }
 
 // EnvironmentErrorFormat says that the value of the reference %s is needed.
-const EnvironmentErrorFormat = "found %s: buoy cannot see keepalived's environment; write the value in its place"
+const EnvironmentErrorFormat = "found %s: buoy cannot see keepalived's environment; write the value in its place " +
+	"or, if it is a secret, let a script read it from a file"
 
 // parseDefinition splits $NAME=VALUE.
 func parseDefinition(line string) (name, value string, ok bool) {

@@ -96,7 +96,7 @@ type conversion struct {
 
 	memberIPs        []netip.Addr        // this node's address first, then the addresses of its peers
 	movedIPs         []netip.Addr        // the addresses that a program moves
-	replacedPrograms []vrrpconf.Position // the programs that the provider replaces
+	replacedPrograms []vrrpconf.Position // the programs that the provider replaces, or runs as its claim
 	usesLayer2       bool
 	usesCloud        bool
 	usesSpread       bool

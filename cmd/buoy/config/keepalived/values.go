@@ -30,28 +30,34 @@ func (c *conversion) recordError(n *statement, format string, args ...any) {
 	c.err = n.at.Errorf("%s: %s", config.Printable(n.words[0]), fmt.Sprintf(format, args...))
 }
 
-// rejectEnvironmentReferences records an error if a converted instance, group or check has a value that keepalived
-// takes from its environment, and that buoy.yaml needs. Of global_defs, only the mail settings would matter, and
-// writeAlerts leaves a TODO for those.
+// rejectEnvironmentReferences records an error if buoy.yaml depends on a value that keepalived takes from its
+// environment.
 func (c *conversion) rejectEnvironmentReferences() {
-	for _, section := range c.file.inner {
-		if !section.isSection || section.keyword() == "global_defs" {
+	for _, n := range c.listNeededStatements() {
+		if found := vrrpconf.FindEnvironmentReference(n.text); found != "" {
+			c.recordError(n, vrrpconf.EnvironmentErrorFormat, found)
+		}
+	}
+}
+
+// listNeededStatements returns the statements whose values the conversion has used. It leaves out the mail server and
+// the mail addresses, for which writeAlerts writes a TODO if it cannot use them.
+func (c *conversion) listNeededStatements() []*statement {
+	needed := c.globals.readAll("smtp_alert", "smtp_alert_vrrp")
+	for _, block := range c.file.inner {
+		if !strings.HasPrefix(block.keyword(), "vrrp_") {
 			continue
 		}
-		needed := []*statement{section}
-		for _, n := range section.inner {
+		needed = append(needed, block) // Other statements refer to its name.
+		for _, n := range block.inner {
 			isReplaced := slices.Contains(authenticationBlocks, n.keyword()) ||
-				slices.Contains(c.replacedPrograms, n.at)
-			if n.read && !isReplaced {
+				(c.usesCloud && slices.Contains(c.replacedPrograms, n.at))
+			if block.isSection && n.read && !isReplaced {
 				needed = append(append(needed, n), n.inner...)
 			}
 		}
-		for _, n := range needed {
-			if found := vrrpconf.FindEnvironmentReference(n.text); found != "" {
-				c.recordError(n, vrrpconf.EnvironmentErrorFormat, found)
-			}
-		}
 	}
+	return needed
 }
 
 // readInt returns the value of n, or def if there is no such statement.
