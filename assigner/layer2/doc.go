@@ -16,7 +16,7 @@
 // when another machine has it, or when the router no longer answers. The router is tested beforehand
 // (router.go), at first with an ordinary ARP request from the interface's first address in its subnet. A router with a
 // smaller subnet may ignore that request, and the address is then not kept. While an address is kept, the router gets
-// only probes, but for at most a second after it has fallen silent.
+// only probes. They end a second after it has fallen silent.
 //
 // The right to write is checked right before the address is added, and again right after. If it has
 // ended in between, the address is removed before it has been announced.

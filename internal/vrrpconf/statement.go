@@ -104,7 +104,7 @@ var innerBlocks = strings.Fields(`auth_hmac authentication group track_bfd track
 	track_script unicast_peer virtual_ipaddress virtual_ipaddress_excluded virtual_routes virtual_rules`)
 
 // lacksBrace reports whether the last statement begins a section or one of the innerBlocks, so that a { must follow.
-// Inside of such a block, the same word is a name.
+// Inside of one of the innerBlocks, their keywords are only names.
 func (b *builder) lacksBrace() bool {
 	if b.last == nil {
 		return false

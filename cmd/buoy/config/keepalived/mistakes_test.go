@@ -76,6 +76,7 @@ func TestMistakes(t *testing.T) {
 		{"global_defs { smtp_alert ${_ENV MAIL} }\n" + instance + "}", ":1: smtp_alert: found ${_ENV MAIL}"},
 		{"vrrp_script ${_ENV NAME} {\nscript a\n}\n" + instance + "}", ":1: vrrp_script: found ${_ENV NAME}"},
 		{instance + "authentication\nauth_pass hunter2\n}", ":2: authentication: found no {"},
+		{"vrrp_track_process x {\nprocess ${_ENV NAME}\n}\n" + instance + "track_process { x }\n}", ":2: process: found ${_ENV NAME}"},
 		{"include ${_ENV FOLDER}/*.conf", ":1: found ${_ENV FOLDER}: buoy cannot see"},
 		{instance + "auth_pass ${_ENV PASSWORD:-hunter2}\n}", ":2: found ${_ENV : this is a template"},
 		{"global_defs {\n}", "nothing to convert"},

@@ -40,8 +40,9 @@ func (c *conversion) rejectEnvironmentReferences() {
 	}
 }
 
-// listNeededStatements returns the statements whose values the conversion has used. It leaves out the mail server and
-// the mail addresses, for which writeAlerts writes a TODO if it cannot use them.
+// listNeededStatements returns the statements whose values the conversion has used, and the first line of each VRRP
+// block. It leaves out the mail server and the mail addresses, for which writeAlerts writes a TODO if it cannot use
+// them.
 func (c *conversion) listNeededStatements() []*statement {
 	needed := c.globals.readAll("smtp_alert", "smtp_alert_vrrp")
 	for _, block := range c.file.inner {
@@ -52,7 +53,8 @@ func (c *conversion) listNeededStatements() []*statement {
 		for _, n := range block.inner {
 			isReplaced := slices.Contains(authenticationBlocks, n.keyword()) ||
 				(c.usesCloud && slices.Contains(c.replacedPrograms, n.at))
-			if block.isSection && n.read && !isReplaced {
+			isUsed := n.read || n.keyword() == "process" // A process with further words counts as unread.
+			if block.isSection && isUsed && !isReplaced {
 				needed = append(append(needed, n), n.inner...)
 			}
 		}
