@@ -30,7 +30,7 @@ type Guard struct {
 	mu            sync.Mutex
 	routers       map[netip.Addr]router // by the floating IP that depends on it; nil unless each address has one
 	hasJustFailed bool                  // the last call of CanKeep has not found a router for each address
-	loggedCauses  map[string]bool       // why the addresses cannot be kept, since they last could be
+	loggedCauses  map[string]bool       // the errors that were logged since the last successful test
 }
 
 // Guard returns what lets this machine keep its addresses without a majority. Call it only once.
@@ -57,8 +57,8 @@ func (g *Guard) CanKeep(ctx context.Context, ips ...netip.Addr) bool {
 	return g.routers != nil
 }
 
-// logTestResult logs each cause once for which the addresses cannot be kept, and when they can be kept again. err is
-// the result of the last test. The caller holds g.mu.
+// logTestResult logs why the addresses cannot be kept, once for each cause. It also logs when they can be kept again.
+// err is the result of the last test. The caller holds g.mu.
 func (g *Guard) logTestResult(err error) {
 	switch {
 	case err == nil && len(g.loggedCauses) > 0:

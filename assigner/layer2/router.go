@@ -69,7 +69,7 @@ func (l *link) findRouters(ctx context.Context, ips []netip.Addr) (map[netip.Add
 func (l *link) chooseRouter(ctx context.Context, gateways, floatingIPs []netip.Addr) (router, error) {
 	if len(gateways) == 0 {
 		return router{}, remedy.Add(fmt.Errorf("interface %s has no route through a gateway", l.name),
-			"add one, or remove the key")
+			"add such a route, or turn keep_without_majority off")
 	}
 	var firstErr error
 	for _, gateway := range gateways {
@@ -96,8 +96,8 @@ func (l *link) testGateway(ctx context.Context, gateway netip.Addr, floatingIPs 
 			return router{}, err
 		}
 		noAnswer = remedy.Add(fmt.Errorf("the router %s does not answer probes on %s", gateway, l.name),
-			"make sure that it runs, and that no filter or port security drops ARP from 0.0.0.0. "+
-				"Otherwise remove the key")
+			"make sure that the router runs, and that no filter or port security drops ARP from 0.0.0.0. "+
+				"Otherwise turn keep_without_majority off")
 	}
 	mac, err := probeAddress(ctx, attrs, source, gateway, nil)
 	if mac != nil {

@@ -37,7 +37,8 @@ func (c *conversion) writeHooks() {
 				}
 				if !wroteHeading {
 					c.writeKeyWithNote(0, "hooks:",
-						"programs run as the daemon's user, within the limits of its unit: /usr/share/doc/buoy/docs/hooks.md")
+						"programs run as the daemon's user, within the limits of its unit: "+
+							"/usr/share/doc/buoy/docs/hooks.md")
 					wroteHeading = true
 				}
 				if i > 0 {

@@ -86,7 +86,8 @@ func (c *conversion) explainPrefix(a virtualAddress, iface string) {
 		prefix, c.formatPosition(a.line.at), a.ip.BitLen(), iface, prefix.Masked(), prefix.Masked(), iface)
 	if a.ip.Is4() {
 		c.writeNote(0,
-			"%s needs an IPv4 address of its own too, even 169.254.7.2/32: Linux deletes its routes with its last one", iface)
+			"%s needs an IPv4 address of its own too, even 169.254.7.2/32: "+
+				"Linux deletes its routes with its last one", iface)
 	}
 }
 
