@@ -38,6 +38,9 @@
 // is eligible again at once; with InitFail it takes Rise results. That is keepalived's initial counter (rise-1, or 0 with
 // init_fail; vrrp_scheduler.c, v2.4.3).
 //
+// The first failure also counts at once, whatever Fall is. Only timeouts of [HAProxy] differ: the status stays unknown
+// until Fall of them in a row, or any other result. A check that replaces such a check begins the count again.
+//
 // Checks can be replaced while they run: see [Monitor.Replace].
 //
 // # Limits

@@ -23,6 +23,8 @@ type tracker struct {
 	// failuresLeft is the number of hard failures after which an added check is decided as failing. It is 0 once the check
 	// is decided.
 	failuresLeft int
+	// firstTimeouts is the number of timeouts that have been ignored before the first status: see mayBePauseAtStart.
+	firstTimeouts int
 
 	agreedAt time.Time // when the last result agreed with the status
 
@@ -90,7 +92,7 @@ func (t tracker) retryDelay(r Result) time.Duration {
 		return r.RetryAfter
 	case t.isUndecided():
 		return undecidedInterval
-	case t.isFailurePending():
+	case t.isFailurePending(), !t.status.Known: // The status is unknown after an ignored timeout.
 		return r.RetryAfter
 	}
 	return 0
@@ -99,6 +101,10 @@ func (t tracker) retryDelay(r Result) time.Duration {
 // applyResult returns the tracker after the result r of a run that ended at now.
 func (t tracker) applyResult(r Result, now time.Time) tracker {
 	if r.Inconclusive {
+		return t
+	}
+	if t.mayBePauseAtStart(r) {
+		t.firstTimeouts++
 		return t
 	}
 	t.count = t.nextCount(r)
@@ -136,6 +142,15 @@ func (t tracker) applyResult(r Result, now time.Time) tracker {
 		t.agreedAt = now
 	}
 	return t
+}
+
+// mayBePauseAtStart reports whether r is a timeout of HAProxy that is too early to give the check its first status. A
+// hang takes Fall timeouts at the start too. Otherwise a short pause during the daemon's restart would move the
+// address.
+func (t tracker) mayBePauseAtStart(r Result) bool {
+	_, isHAProxy := t.spec.Checker.(*HAProxy)
+	isStarting := !t.status.Known && !t.isUndecided()
+	return isHAProxy && isStarting && r.TimedOut && t.firstTimeouts+1 < t.spec.Fall
 }
 
 // nextCause returns why a check of HAProxy fails or warns after the result r. Until Rise results have passed, the former

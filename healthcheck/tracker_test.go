@@ -52,6 +52,49 @@ func TestRiseAndFallCountConsecutiveResults(t *testing.T) {
 	}
 }
 
+func TestPauseOfHAProxyAtTheStartIsNotAHang(t *testing.T) {
+	haproxy := NewHAProxy("admin.sock", "", 0)
+	results := map[rune]Result{
+		'g': {State: Healthy},
+		't': {TimedOut: true, RetryAfter: confirmDelay},
+		'h': {RetryAfter: confirmDelay},
+	}
+	for _, test := range []struct {
+		name    string
+		checker Checker
+		fall    int
+		results string // good, timeout or another hard failure
+		want    string // after each result: "?" is unknown, "+" passes, "-" fails
+	}{
+		{"one answer ends the pause", haproxy, 2, "tg", "?+"},
+		{"fall timeouts are a hang", haproxy, 3, "tttgg", "??--+"},
+		{"fall 1 tolerates no pause", haproxy, 1, "t", "-"},
+		{"another failure counts at once", haproxy, 3, "th", "?-"},
+		{"a later hang takes fall timeouts", haproxy, 3, "gttt", "+++-"},
+		{"other kinds start as in keepalived", &TCP{}, 2, "t", "-"},
+	} {
+		check := newTracker(Spec{Checker: test.checker, Rise: 2, Fall: test.fall})
+		got := ""
+		for _, letter := range test.results {
+			check = check.applyResult(results[letter], t0)
+			switch {
+			case check.status.OK:
+				got += "+"
+			case check.status.Known:
+				got += "-"
+			default:
+				got += "?"
+				if delay := check.retryDelay(results[letter]); delay != confirmDelay {
+					t.Errorf("%s: the next run follows after %v, want %v", test.name, delay, confirmDelay)
+				}
+			}
+		}
+		if got != test.want {
+			t.Errorf("%s: %s gives %s, want %s", test.name, test.results, got, test.want)
+		}
+	}
+}
+
 func TestTimedOutDescribesTheLastFailure(t *testing.T) {
 	good, silent, refused := Result{State: Healthy}, Result{TimedOut: true}, Result{}
 	tr := newTracker(Spec{Rise: 2, Fall: 2})

@@ -85,6 +85,24 @@ func TestHistoryPausesAndLossOnLayer2(t *testing.T) {
 	s.wantNoHarm(func() { time.Sleep(90 * time.Second) })
 }
 
+// TestHistoryPauseDuringRestart lets HAProxy pause while the holder's daemon runs its first check. A high fall makes
+// the tolerated pause long enough for a busy host.
+func TestHistoryPauseDuringRestart(t *testing.T) {
+	s, cloud := onDigitalOcean(t, time.Second)
+	routeReservedIP(t, cloud)
+	s.setUp()
+	lb1 := s.machines[0]
+	lb1.run(`sed -i -E 's/^( *)- haproxy:/\1- fall: 30\n\1  haproxy:/' /etc/buoy/buoy.yaml
+		grep 'fall: 30' /etc/buoy/buoy.yaml; buoy reload`)
+	lb1.awaitHealthy("lb1")
+	client := startPollingClient(t, s.deliver)
+	lb1.run("pkill -STOP haproxy; systemctl restart buoy; sleep 1; pkill -CONT haproxy")
+	s.awaitGreen()
+	if moves := client.stop(); moves > 0 {
+		t.Errorf("the address has moved %d times", moves)
+	}
+}
+
 // TestHistorySmallPackets lets the private network drop large packets without notice, from before the members join.
 func TestHistorySmallPackets(t *testing.T) {
 	s, cloud := onDigitalOcean(t, time.Second)
