@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/releases"
 	"github.com/buoy-lb/buoy/test/testutil"
@@ -129,7 +130,8 @@ func (s *scene) measure(o operation, m *machine) row {
 	s.t.Helper()
 	name, allowed := o.name+" ("+m.name+", a standby)", 0
 	at, via := s.deliver()
-	if m == s.holder {
+	holder := s.holder
+	if m == holder {
 		name = o.name
 		if o.moves || (o.ends && via == "") {
 			allowed = 1
@@ -153,7 +155,7 @@ func (s *scene) measure(o operation, m *machine) row {
 		s.t.Logf("%s: on this busy machine that took %v, so the address may have moved", name, seen.gap)
 		return seen
 	}
-	if hostHasStalled.Load() && seen.gap >= toleratedPause && strings.Contains(m.run("buoy history -n 1"), " hangs") {
+	if hostHasStalled.Load() && seen.gap >= toleratedPause && holder.hasHungSince(began) {
 		s.t.Logf("%s: on this busy machine HAProxy did not answer for %v, which is a reason to move the address", name, seen.gap)
 		return seen
 	}
@@ -165,12 +167,29 @@ func (s *scene) measure(o operation, m *machine) row {
 		}
 	}
 	if seen.moves > allowed {
-		s.t.Errorf("%s: %d moves, want %d at most:\n%s", name, seen.moves, allowed, m.run("buoy history -n 3"))
+		s.t.Errorf("%s: %d moves, want %d at most; clients waited for up to %v; this host has stalled: %v\n%s",
+			name, seen.moves, allowed, seen.gap, hostHasStalled.Load(), m.run("buoy history -n 3"))
+		for _, member := range s.machines {
+			s.t.Errorf("%s: the log of %s:\n%s", name, member.name, member.readLogSince(began))
+		}
 	}
 	if seen.cut && !o.down && allowed == 0 {
 		s.t.Errorf("%s: it cut the download", name)
 	}
 	return seen
+}
+
+// hasHungSince reports whether the machine's daemon has found HAProxy hung since the time began. The history need not
+// say so: if the daemon ends during the hang, the address moves because buoy is not running.
+func (m *machine) hasHungSince(began time.Time) bool {
+	m.t.Helper()
+	return strings.Contains(m.readLogSince(began), fsm.Check{Cause: fsm.CauseHung}.Describe("this machine"))
+}
+
+// readLogSince returns what the daemon and the bridge have logged since the time began.
+func (m *machine) readLogSince(began time.Time) string {
+	m.t.Helper()
+	return m.run(fmt.Sprintf("journalctl --no-pager --output short-precise --unit 'buoy*' --since @%d", began.Unix()))
 }
 
 // stopTook returns how long the daemon took to end when systemd last stopped it; 0 if it has not since the boot.
