@@ -95,6 +95,17 @@ func TestPauseOfHAProxyAtTheStartIsNotAHang(t *testing.T) {
 	}
 }
 
+func TestAddedCheckOfHAProxyFailsAfterFallTimeouts(t *testing.T) {
+	const fall = 3
+	check := newAddedTracker(Spec{Checker: NewHAProxy("admin.sock", "", 0), Rise: 2, Fall: fall})
+	for timeouts := 1; timeouts <= fall; timeouts++ {
+		check = check.applyResult(Result{TimedOut: true}, t0)
+		if check.status.Known != (timeouts == fall) {
+			t.Errorf("after %d timeouts, the status is known: %v", timeouts, check.status.Known)
+		}
+	}
+}
+
 func TestTimedOutDescribesTheLastFailure(t *testing.T) {
 	good, silent, refused := Result{State: Healthy}, Result{TimedOut: true}, Result{}
 	tr := newTracker(Spec{Rise: 2, Fall: 2})
