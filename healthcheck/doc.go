@@ -39,7 +39,9 @@
 // init_fail; vrrp_scheduler.c, v2.4.3).
 //
 // The first failure also counts at once, whatever Fall is. Only timeouts of [HAProxy] differ: the status stays unknown
-// until Fall of them in a row, or any other result. A check that replaces such a check begins the count again.
+// until Fall timeouts in a row, or any other result. Meanwhile a holder keeps its addresses for its restart_grace at
+// most. A reload that changes the check begins the count again. The other kinds do not wait, because a node is not
+// eligible while any status is unknown, and their Fall runs may take long.
 //
 // Checks can be replaced while they run: see [Monitor.Replace].
 //

@@ -145,8 +145,7 @@ func (t tracker) applyResult(r Result, now time.Time) tracker {
 }
 
 // mayBePauseAtStart reports whether r is a timeout of HAProxy that is too early to give the check its first status. A
-// hang takes Fall timeouts at the start too. Otherwise a short pause during the daemon's restart would move the
-// address.
+// hang takes Fall timeouts at the start too. Otherwise a short pause during a restart of buoy would move the address.
 func (t tracker) mayBePauseAtStart(r Result) bool {
 	_, isHAProxy := t.spec.Checker.(*HAProxy)
 	isStarting := !t.status.Known && !t.isUndecided()
