@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The timers that buoy.yaml can select by name, in the form of fsm.Member.Timing. A file without the key `timing` has lanTiming.
+// The timers that buoy.yaml can select by name, in the form of fsm.Member.Timing.
 const (
 	lanTiming = "300ms/300ms/150ms"
 	wanTiming = "1s/1s/500ms"
@@ -18,7 +18,8 @@ const (
 const minSafeHeartbeat = 150 * time.Millisecond
 
 // ChooseTiming returns the timers on which members with these timings should agree: those that most of them have, and in a tie
-// those with the longer heartbeat. Members with the default timers do not count, because their files probably just lack the key.
+// those with the longer heartbeat. Members with lanTiming do not count, because they may run the previous release
+// without the key.
 func ChooseTiming(timings []string) string {
 	members := map[string]int{}
 	for _, timing := range timings {
@@ -27,8 +28,8 @@ func ChooseTiming(timings []string) string {
 		}
 	}
 	return slices.MaxFunc(append([]string{lanTiming}, timings...), func(a, b string) int {
-		heartbeatA, _, _ := parseTiming(a)
-		heartbeatB, _, _ := parseTiming(b)
+		heartbeatA, _, _ := ParseTiming(a)
+		heartbeatB, _, _ := ParseTiming(b)
 		return cmp.Or(cmp.Compare(members[a], members[b]), cmp.Compare(heartbeatA, heartbeatB), cmp.Compare(a, b))
 	})
 }
@@ -41,7 +42,7 @@ func FormatTimingLine(timing string) string {
 	case wanTiming:
 		return "timing: wan"
 	}
-	heartbeat, election, lease := parseTiming(timing)
+	heartbeat, election, lease := ParseTiming(timing)
 	keys := fmt.Sprint("heartbeat: ", heartbeat)
 	if election != heartbeat {
 		keys += fmt.Sprint(", election: ", election)
@@ -55,8 +56,8 @@ func FormatTimingLine(timing string) string {
 	return "timing: {" + keys + "}"
 }
 
-// parseTiming splits an fsm.Member.Timing into its timers. A timer that it cannot read is 0.
-func parseTiming(timing string) (heartbeat, election, lease time.Duration) {
+// ParseTiming splits an fsm.Member.Timing into its timers. A timer that it cannot read is 0.
+func ParseTiming(timing string) (heartbeat, election, lease time.Duration) {
 	var timers [3]time.Duration
 	for i, text := range strings.SplitN(timing, "/", len(timers)) {
 		timers[i], _ = time.ParseDuration(text)

@@ -35,6 +35,8 @@ type machine struct {
 	// isPrevious says that the next daemon is of the previous release. watches is the key `outside`. isOther says that the
 	// balancer is no HAProxy, and so reports no backends.
 	isPrevious, watches, isOther bool
+	// ownHeartbeat, unless 0, replaces the site's heartbeat for the next daemon.
+	ownHeartbeat time.Duration
 
 	off      bool
 	bootedAt time.Time
@@ -193,8 +195,9 @@ func (m *machine) describeForDaemon() host.Machine {
 	p := process{m, m.process}
 	bootedAt := m.bootedAt
 	config := host.Machine{
-		Member: m.member, Spread: m.spread, Heartbeat: cmp.Or(m.heartbeat, lanHeartbeat), Local: m.provider == layer2,
-		Disk: m.disk, AwaitWrite: m.newDiskQueue(), Transport: m.transport, Dial: p.dial, Linked: p.isLinked, Connect: p.connectPrivately,
+		Member: m.member, Spread: m.spread, Local: m.provider == layer2,
+		Heartbeat: cmp.Or(m.ownHeartbeat, m.heartbeat, lanHeartbeat),
+		Disk:      m.disk, AwaitWrite: m.newDiskQueue(), Transport: m.transport, Dial: p.dial, Linked: p.isLinked, Connect: p.connectPrivately,
 		LosesReports: func() bool { return m.checkLocked(func() bool { return m.losesReports }) },
 		Outside:      m.outsideOptions(), Compare: m.compareWithHolder, Boottime: func() time.Duration { return time.Since(bootedAt) },
 		Notify: func(e fsm.Event) { m.locked(func() { m.events = append(m.events, e) }) },

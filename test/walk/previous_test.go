@@ -69,6 +69,11 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 		s.previous = []string{"lb1"}
 		withSite(t, s, keepBesideThePreviousRelease)
 	})
+	t.Run("default timers", func(t *testing.T) {
+		s := onLayer2
+		s.previous = []string{"lb1", "lb2", "lb3"}
+		withSite(t, s, upgradeAndRollBack)
+	})
 	t.Run("walk", func(t *testing.T) {
 		forSeeds(t, 7, func(t *testing.T, seed uint64, random *rand.Rand) {
 			s := drawShape(seed, random)
