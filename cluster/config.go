@@ -22,7 +22,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// The defaults of a Config are those of the daemon's configuration.
+// The defaults of a Config are those of the daemon's configuration, but the timers are those of `timing: lan`.
 const (
 	defaultHeartbeat      = 300 * time.Millisecond
 	defaultVerifyInterval = 30 * time.Second

@@ -11,7 +11,7 @@
 
 cluster: web                # the same on all machines
 
-# For a new cluster, set this on all machines. It tolerates short pauses and lost packets.
+# The default timers tolerate short pauses and lost packets. Keep them the same on all machines.
 # timing: {heartbeat: 900ms}
 
 node:

@@ -156,13 +156,13 @@ func installOnOwnNetwork(t *testing.T) *failoverScene {
 }
 
 // installSystems sets up buoy on all machines, and keepalived on the balancers. The folder plain keeps the files from
-// `buoy setup`, and the folder lan has them without the key timing.
+// `buoy setup`, and the folder lan has them with `timing: lan`.
 func (s *failoverScene) installSystems() {
 	s.t.Helper()
 	runOnHost(s.t, "sh", "-c", "echo 1024 9999 >/proc/sys/net/ipv4/ip_local_port_range") // The lab's client has the higher ports.
 	s.setUp()
 	s.keepFiles("plain")
-	runOnAll(s.balancers, "cp -a plain lan; sed -i /^timing:/d lan/buoy.yaml")
+	runOnAll(s.balancers, "cp -a plain lan; sed -i 's/^timing:.*/timing: lan/' lan/buoy.yaml")
 	for i := range s.balancers {
 		s.installKeepalived(i)
 	}

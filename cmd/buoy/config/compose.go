@@ -7,12 +7,9 @@ import (
 	"strings"
 )
 
-// newClusterHeartbeat tolerates the pauses and lost packets of rented machines. It is not the default, because all members of a
-// cluster must have the same timers.
-const newClusterHeartbeat = "900ms"
-
-// NewClusterTiming is the line of buoy.yaml with the timers for a new cluster.
-const NewClusterTiming = "timing: {heartbeat: " + newClusterHeartbeat + "}\n"
+// NewClusterTiming is the line of buoy.yaml with the default timers. Setup writes it, so that a member keeps its timers
+// with any release.
+var NewClusterTiming = fmt.Sprintf("timing: {heartbeat: %v}\n", defaultHeartbeat)
 
 // MachineSettings holds the settings of buoy.yaml that apply to one machine only.
 type MachineSettings struct {
@@ -53,9 +50,10 @@ func Compose(shared string, o MachineSettings) (string, error) {
 		top = top.withKey("pair", true)
 	}
 	top = applyAdditions(top, o.Template.Additions)
-	if timing := top.findChild("timing"); len(timing) == 1 && timing[0] == (pair{"heartbeat", newClusterHeartbeat}) {
+	heartbeat := defaultHeartbeat.String()
+	if timing := top.findChild("timing"); len(timing) == 1 && timing[0] == (pair{"heartbeat", heartbeat}) {
 		const comment = "  # tolerates short pauses; the same on all members"
-		top = top.withKey("timing", literal("{heartbeat: "+newClusterHeartbeat+"}"+comment))
+		top = top.withKey("timing", literal("{heartbeat: "+heartbeat+"}"+comment))
 	}
 	text := o.Template.formatWithComments(top)
 	_, err := Parse(d.name, []byte(text))

@@ -58,7 +58,7 @@ func TestMinimalConfigurationGetsTheDefaults(t *testing.T) {
 		RestartGrace: 10 * time.Second,
 		Outside:      true,
 		Bridge:       Bridge{ClientAddress: ClientAddressKept, MoveAfter: 5 * time.Second},
-		Timing:       Timing{300 * time.Millisecond, 300 * time.Millisecond, 150 * time.Millisecond},
+		Timing:       Timing{900 * time.Millisecond, 900 * time.Millisecond, 450 * time.Millisecond},
 		FloatingIPs: []netip.Addr{
 			netip.MustParseAddr("203.0.113.10"),
 		},
@@ -105,6 +105,8 @@ func TestValues(t *testing.T) {
 		{"ports: []\nchecks: [{http: {url: 'http://127.0.0.1/'}}]", func(c *Config) any { return c.Ports }, []uint16{80}},
 		{"checks: [{haproxy: {monitor: 'http://127.0.0.1:8080/up'}}, {http: {url: 'https://localhost/'}}, {name: far, http: {url: 'http://10.0.0.9/'}}]", func(c *Config) any { return c.Ports }, []uint16{8080, 443}},
 		{"priority: 255", func(c *Config) any { return c.Priority }, 255},
+		{"timing:", func(c *Config) any { return c.Timing.Heartbeat }, 900 * time.Millisecond},
+		{"timing: lan", func(c *Config) any { return c.Timing.Heartbeat }, 300 * time.Millisecond},
 		{"timing: wan", func(c *Config) any { return c.Timing }, Timing{time.Second, time.Second, 500 * time.Millisecond}},
 		{"timing: {heartbeat: 200ms}", func(c *Config) any { return c.Timing }, Timing{200 * time.Millisecond, 200 * time.Millisecond, 100 * time.Millisecond}},
 		{"timing: {heartbeat: 50ms, election: 80ms, lease: 20ms, allow_unsafe: true}", func(c *Config) any { return c.Timing }, Timing{50 * time.Millisecond, 80 * time.Millisecond, 20 * time.Millisecond}},
@@ -328,7 +330,7 @@ func TestDigestCoversWhatMembersShare(t *testing.T) {
 	for _, same := range []string{
 		minimal + "priority: 7\nhttp: off\nlog: {level: debug}\n",
 		strings.Replace(minimal, "lb1, listen: 10.114.0.2", "lb2, listen: 10.114.0.3", 1),
-		minimal + "timing: lan\n",
+		minimal + NewClusterTiming,
 	} {
 		if digest(same) != base {
 			t.Errorf("digest differs without need:\n%s", same)
@@ -339,6 +341,7 @@ func TestDigestCoversWhatMembersShare(t *testing.T) {
 		strings.Replace(minimal, ".10]", ".11]", 1),
 		strings.Replace(minimal, "{}", "{verify_interval: 10s}", 1),
 		strings.Replace(minimal, "digitalocean: {}", `command: {claim: [/bin/a, "{ip}"]}`, 1),
+		minimal + "timing: lan\n",
 		minimal + "timing: wan\n",
 	} {
 		if digest(different) == base {

@@ -258,6 +258,9 @@ func (s *section) readFloatingIPs() []netip.Addr {
 	})
 }
 
+// defaultHeartbeat tolerates the pauses and lost packets of rented machines.
+const defaultHeartbeat = 900 * time.Millisecond
+
 // timingPresets holds the timers that the key timing can select by name.
 var timingPresets = map[string]Timing{
 	"lan": {Heartbeat: 300 * time.Millisecond, Election: 300 * time.Millisecond, Lease: 150 * time.Millisecond},
@@ -266,7 +269,10 @@ var timingPresets = map[string]Timing{
 
 // readTiming reads the key timing, which is the name of a preset or a mapping of timers.
 func (s *section) readTiming() Timing {
-	if _, mapping := s.readValueNode("timing").(*ast.MappingNode); mapping {
+	switch s.readValueNode("timing").(type) {
+	case nil:
+		return Timing{Heartbeat: defaultHeartbeat, Election: defaultHeartbeat, Lease: defaultHeartbeat / 2}
+	case *ast.MappingNode:
 		return s.readSection("timing").readCustomTiming()
 	}
 	return timingPresets[s.readString("timing", "lan", "lan, wan, or {heartbeat: , election: , lease: }", func(name string) bool {

@@ -202,14 +202,15 @@ func TestComposeErrors(t *testing.T) {
 // TestNewClusterTimingIsInherited: each machine gets the line with its comment, and a cluster without the key stays without it.
 func TestNewClusterTimingIsInherited(t *testing.T) {
 	own := MachineSettings{Node: Node{ID: "lb2", Listen: netip.MustParseAddrPort("10.114.0.3:7400")}}
-	for timing, want := range map[string]time.Duration{NewClusterTiming: 900 * time.Millisecond, "": 300 * time.Millisecond} {
+	for _, timing := range []string{NewClusterTiming, ""} {
 		first, err := Parse("first", []byte(minimal+timing))
 		if err != nil {
 			t.Fatal(err)
 		}
 		second, _ := compose(t, first, RoleBalancer, own)
 		third, _ := compose(t, second, RoleBalancer, own)
-		if hasLine := strings.Contains(third.Source, "timing: {heartbeat: 900ms}  # "); third.Timing.Heartbeat != want || hasLine != (timing != "") {
+		hasLine := strings.Contains(third.Source, "timing: {heartbeat: 900ms}  # ")
+		if third.Timing.Heartbeat != 900*time.Millisecond || hasLine != (timing != "") {
 			t.Errorf("from %q, the third machine gets:\n%s", timing, third.Source)
 		}
 	}

@@ -2,7 +2,6 @@ package keepalived
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"path/filepath"
 	"regexp"
@@ -304,11 +303,10 @@ func (c *conversion) explainIgnoredPriorities() {
 	}
 }
 
-// explainTiming writes a comment on the timers. advert_int has no direct counterpart in buoy.
+// explainTiming writes a comment on advert_int, which has no direct counterpart in buoy.
 func (c *conversion) explainTiming() {
-	about := "Without timing, buoy has shorter timers than keepalived"
 	if n := c.readLast("advert_int"); n != nil {
-		about = fmt.Sprintf("advert_int %s (%s): buoy has timing instead", n.arg(1), c.formatPosition(n.at))
+		c.writeNote(0, "advert_int %s (%s): buoy has timing instead, whose default tolerates short pauses",
+			n.arg(1), c.formatPosition(n.at))
 	}
-	c.writeNote(0, "%s. For a new cluster, add on all members: timing: {heartbeat: 900ms}", about)
 }

@@ -6,8 +6,6 @@ node:
   listen: 127.0.0.1                 # TODO: this node's own address on eth0 (active-active.conf:19)
 peers: []                           # TODO: the other members (buoy has no multicast): two more, one may be a witness
 
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
-
 floating_ips: [192.168.1.102]
 provider:
   # needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md

@@ -7,8 +7,6 @@ node:
 # authentication (assign-ip.conf:30): members share /etc/buoy/secret instead; `buoy keygen` makes it
 peers: [10.114.0.3, 10.114.0.4]
 
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
-
 floating_ips: [203.0.113.10]
 provider:
   # instead of /usr/bin/assign-ip (assign-ip.conf:39). TODO: the API token, in /etc/buoy/do-token

@@ -11,7 +11,6 @@ pair: true
 
 priority: 101
 preempt: false                      # still takes over from a holder whose weighted check fails (aws.conf:5)
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 floating_ips: [203.0.113.10]
 # 10.114.0.200 (aws.conf:11) is left out: a cloud moves only its own addresses. If clients use this one: /usr/share/doc/buoy/docs/layer2.md

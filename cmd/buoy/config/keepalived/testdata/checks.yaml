@@ -6,8 +6,6 @@ node:
   listen: 10.114.0.2
 peers: [10.114.0.3, 10.114.0.4]
 
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
-
 floating_ips: [10.114.0.100]
 provider:
   # needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md

@@ -7,7 +7,6 @@ node:
 peers: []                           # TODO: the other members (buoy has no multicast): two more, one may be a witness
 
 priority: 120
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 floating_ips: [10.0.0.100]
 provider:

@@ -9,7 +9,6 @@ peers: [10.114.0.3]
 pair: true
 
 priority: 99
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 floating_ips: [203.0.113.10]
 provider:

@@ -8,7 +8,6 @@ peers: []                           # TODO: the other members (buoy has no multi
 
 # state MASTER (lan.conf:11) does not matter, in keepalived or here: the highest priority does
 priority: 101
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 floating_ips: [192.168.1.100]
 provider:

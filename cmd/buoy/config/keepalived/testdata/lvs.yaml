@@ -8,7 +8,7 @@ node:
 peers: []                           # TODO: the other members (buoy has no multicast): two more, one may be a witness
 
 # state MASTER (lvs.conf:12) does not matter, in keepalived or here: the highest priority does
-# advert_int 1 (lvs.conf:16): buoy has timing instead. For a new cluster, add on all members: timing: {heartbeat: 900ms}
+# advert_int 1 (lvs.conf:16): buoy has timing instead, whose default tolerates short pauses
 
 floating_ips: [192.168.1.11]
 provider:

@@ -7,7 +7,6 @@ node:
 peers: [10.0.0.6]                   # TODO: add a third member, such as a witness: two do not survive the loss of one
 
 priority: 120
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 # 10.0.0.100/24 (masks.conf:11): buoy adds a /32, and no route. If no other address on eth1 is in 10.0.0.0/24, add a permanent route: 10.0.0.0/24 dev eth1
 # eth1 needs an IPv4 address of its own too, even 169.254.7.2/32: Linux deletes its routes with its last one

@@ -9,7 +9,7 @@ peers: []                           # TODO: the other members (buoy has no multi
 
 priority: 150
 preempt: false                      # still takes over from a holder whose weighted check fails (nopreempt.conf:23)
-# advert_int 1 (nopreempt.conf:27): buoy has timing instead. For a new cluster, add on all members: timing: {heartbeat: 900ms}
+# advert_int 1 (nopreempt.conf:27): buoy has timing instead, whose default tolerates short pauses
 
 # 192.168.1.100/24 (nopreempt.conf:34): buoy adds a /32, and no route. If no other address on eth0 is in 192.168.1.0/24, add a permanent route: 192.168.1.0/24 dev eth0
 # eth0 needs an IPv4 address of its own too, even 169.254.7.2/32: Linux deletes its routes with its last one

@@ -7,7 +7,6 @@ node:
 peers: [10.0.0.6]                   # TODO: add a third member, such as a witness: two do not survive the loss of one
 
 priority: 120
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 floating_ips: [203.0.113.10]
 provider:

@@ -8,7 +8,6 @@ node:
 peers: [198.51.100.8]               # TODO: add a third member, such as a witness: two do not survive the loss of one
 
 priority: 110
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 floating_ips: [203.0.113.10]
 provider:

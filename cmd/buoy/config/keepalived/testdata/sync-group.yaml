@@ -8,7 +8,6 @@ peers: []                           # TODO: the other members (buoy has no multi
 
 priority: 120
 preempt_delay: 30s                  # does not delay the takeover from a holder that has failed (sync-group.conf:16)
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 # 192.168.1.100/24 (sync-group.conf:18): buoy adds a /32, and no route. If no other address on eth0 is in 192.168.1.0/24, add a permanent route: 192.168.1.0/24 dev eth0
 # eth0 needs an IPv4 address of its own too, even 169.254.7.2/32: Linux deletes its routes with its last one

@@ -9,7 +9,6 @@ peers: [10.0.0.6]
 pair: true
 
 priority: 120
-# Without timing, buoy has shorter timers than keepalived. For a new cluster, add on all members: timing: {heartbeat: 900ms}
 
 floating_ips: [203.0.113.10]
 provider:
