@@ -1,7 +1,6 @@
 # A balancer on EC2 with an Elastic IP. It needs an instance role, and no token: see docs/aws.md.
 
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 node:
   id: lb1
   listen: 10.0.0.2                  # the instance's primary private address

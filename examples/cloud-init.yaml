@@ -35,7 +35,6 @@ write_files:
 
       cat > $file.new <<END
       cluster: web
-      timing: {heartbeat: 900ms}  # tolerates short pauses; the same on all members
       node:
         listen: $own
       floating_ips: [203.0.113.10]

@@ -1,7 +1,6 @@
 # Any other cloud, and one check of each kind with the defaults of that kind.
 
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 node:
   id: lb1
   listen: 10.114.0.2

@@ -1,7 +1,6 @@
 # A balancer on Hetzner Cloud with a floating IPv4 and a floating IPv6: see docs/clouds.md.
 
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 node:
   id: lb1
   listen: 10.0.0.2                  # the server's address in a private network

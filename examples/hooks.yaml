@@ -2,7 +2,6 @@
 # For the arguments, and the differences from keepalived: docs/hooks.md.
 
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 node:
   id: lb1
   listen: 10.114.0.2

@@ -4,7 +4,6 @@
 # The daemon needs two capabilities: buoy.service.d/layer2.conf.
 
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 node:
   id: lb1
   listen: 10.114.0.2

@@ -1,7 +1,6 @@
 # nginx instead of HAProxy, with nginx.conf. Traefik, Envoy and others: docs/other-balancers.md.
 
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 node:
   id: lb1
   listen: 10.114.0.2

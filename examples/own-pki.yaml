@@ -2,7 +2,6 @@
 # Every key is explained in buoy.yaml, and how to make the files in README.md.
 
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 
 node:
   id: lb1

@@ -1,6 +1,5 @@
 # /etc/buoy/buoy.yaml for a secondary private address in one subnet at AWS. README.md has the steps.
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 node:
   id: lb1                            # CHANGE: the name of this machine
   listen: 10.0.1.11                  # CHANGE: its primary private address

@@ -1,7 +1,6 @@
 # A pair: two balancers and no third machine. This is lb2. The balancer without the address has
 # the only vote; docs/pair.md says what a pair gives up.
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 node:
   id: lb2
   listen: 10.114.0.3          # CHANGE: the private address of this machine

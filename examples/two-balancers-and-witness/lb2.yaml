@@ -1,7 +1,6 @@
 # Two balancers and a witness: this is the balancer lb2. If one balancer does not hear the
 # other, the third vote decides. For two machines alone, see ../pair.
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 node:
   id: lb2
   listen: 10.114.0.3          # CHANGE: the private address of this machine

@@ -59,17 +59,61 @@ func TestRecipes(t *testing.T) {
 	restarted()
 	lb3.hidesItsSecrets()
 
-	lb1.keepsDefaultTiming(lb1.applyPuppet(), "/^timing:/,+1d")
-	lb2.keepsDefaultTiming(lb2.playAnsible(), "/^timing:/d")
+	lb1.keepsTiming(lb1.applyPuppet() + " || [ $? = 2 ]")
+	lb2.keepsTiming(lb2.playAnsible())
+	lb3.run("! grep timing /etc/buoy/buoy.yaml")
 }
 
-// keepsDefaultTiming removes the timing that the recipe has written, as if an earlier recipe had set m up. Running the recipe again
-// must not bring it back. The daemon does not read the file meanwhile, because the recipe finds nothing to change.
-func (m *machine) keepsDefaultTiming(recipe, removal string) {
+// keepsTiming wants that the recipe has written no timing, and that it keeps the one that an operator adds.
+func (m *machine) keepsTiming(recipe string) {
 	m.t.Helper()
-	m.run("buoy check | grep 'heartbeat 900ms'; sed -i '" + removal + "' /etc/buoy/buoy.yaml; cp /etc/buoy/buoy.yaml earlier.yaml")
+	m.run("buoy check | grep 'heartbeat 900ms' && ! grep timing /etc/buoy/buoy.yaml")
+	m.run("echo '" + setupTimingLine + "' >>/etc/buoy/buoy.yaml")
 	m.t.Log(m.start(recipe)())
-	m.run("cmp earlier.yaml /etc/buoy/buoy.yaml; buoy check | grep 'heartbeat 300ms'")
+	m.run("grep -A 1 ^timing: /etc/buoy/buoy.yaml | grep 900ms")
+}
+
+// TestRecipesUpgradeOnLayer2 forms a cluster of the previous release with examples/ansible, and upgrades it in the same
+// way. No buoy.yaml has the key timing, so the members' timers differ meanwhile.
+func TestRecipesUpgradeOnLayer2(t *testing.T) {
+	s := onLayer2(t)
+	secret, deb := newSecret(t), packPreviousRelease(t, "released.deb")
+	address, _ := s.deliver()
+	play := func(m *machine, file string) func() string {
+		m.writeFile("/root/ansible/group_vars/balancers/vault.yml", "buoy_secret: "+strings.TrimSpace(secret)+`
+buoy_token: unused
+buoy_deb: /root/`+file+`
+buoy_floating_ips: [`+address+`]
+buoy_provider: {layer2: {interface: eth1}}
+ansible_connection: local
+`)
+		// Each machine plays its own part, so the last play, which is for all of them, has to be left out.
+		return m.start(m.playAnsible() + " --skip-tags cluster")
+	}
+	var forming []func() string
+	for _, m := range s.machines {
+		m.copyToHome(deb)
+		m.copyFolder("examples/ansible")
+		m.replace("/root/ansible/site.yml", "  tasks:\n", "  tags: [cluster]\n  tasks:\n")
+		m.writeFile("/etc/apt/sources.list", "") // there is nobody to ask
+		m.copyToHome("examples/buoy.service.d/layer2.conf")
+		m.run("mv buoy_*.deb buoy.deb; install -D -m 644 -t /etc/systemd/system/buoy.service.d layer2.conf")
+		forming = append(forming, play(m, "released.deb"))
+	}
+	for _, formed := range forming {
+		t.Log(formed())
+	}
+	s.awaitGreen()
+	s.awaitServedBy("lb1")
+	runOnAll(s.machines, "buoy check | grep 'heartbeat 300ms'")
+
+	client := startPollingClient(t, s.deliver)
+	for _, m := range s.machines {
+		t.Log(play(m, "buoy.deb")())
+	}
+	s.awaitGreen()
+	client.stop()
+	runOnAll(s.machines, "buoy check | grep 'heartbeat 900ms' && ! grep timing /etc/buoy/buoy.yaml")
 }
 
 // start runs a script that may take minutes. The result waits for it and returns what it printed.

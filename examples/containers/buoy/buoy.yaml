@@ -1,7 +1,6 @@
 # buoy's container sees this folder as /etc/buoy. The files `secret` and `do-token` belong here too.
 # At Hetzner the token is called `hcloud-token`. AWS and layer2 need none.
 cluster: web
-timing: {heartbeat: 900ms}    # tolerates short pauses; the same on all members
 node:                         # named after the host, so the host names must differ
   listen: 10.114.0.2          # CHANGE: this machine's private address
 bootstrap_expect: 3

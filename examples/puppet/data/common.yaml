@@ -3,9 +3,6 @@ lookup_options:
   buoy::secret: {convert_to: Sensitive}
   buoy::token: {convert_to: Sensitive}
 
-# Tolerates short pauses. A node that is configured already keeps its timing.
-buoy::initial_timing: {heartbeat: 900ms}
-
 buoy::config:
   cluster: web
   floating_ips: [203.0.113.10]

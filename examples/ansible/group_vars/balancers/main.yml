@@ -2,8 +2,5 @@
 buoy_deb: https://github.com/buoy-lb/buoy/releases/download/v0.1.0/buoy_0.1.0_amd64.deb
 buoy_floating_ips: [203.0.113.10]
 
-# Tolerates short pauses. It must be the same on all members, so a node that is configured already keeps its timing.
-buoy_initial_timing: {heartbeat: 900ms}
-
 # buoy_secret, which `buoy keygen` prints, and buoy_token are in an encrypted file beside this one:
 #   ansible-vault create group_vars/balancers/vault.yml

@@ -7,6 +7,5 @@ buoy_checks:
   - haproxy:
       socket: /run/haproxy/admin.sock
       monitor: http://127.0.0.1:80/buoy-health
-buoy_initial_timing: null       # the key timing, for a node that has no configuration yet
-buoy_timing: null               # the key timing, for every node
+buoy_timing: null               # the key timing, for every node; without it, a node keeps the one that it has
 # Without a default: buoy_deb, a URL or a path on the node; buoy_floating_ips, buoy_secret, buoy_token.

@@ -1,14 +1,13 @@
 # @summary A member of a buoy cluster, which forms by itself.
 #
-# @param config  buoy.yaml, key by key, without peers and bootstrap_expect.
+# @param config  buoy.yaml, key by key, without peers and bootstrap_expect. Without the key timing,
+#                a node keeps the one that it has, because it must be the same on all members.
 # @param secret  What `buoy keygen` has printed, the same on all members.
 # @param token   The cloud's API token. A witness needs none.
 # @param members How many there are: the cluster forms when all are there.
 # @param peers   The addresses of all members. Without it they are collected from PuppetDB, to
 #                which each exports its own. The first runs then fail until all have done so.
 # @param package Attributes of the package, for instance {ensure => '1.2.0'}.
-# @param initial_timing The key timing for a node that has no configuration yet. It must be the same
-#                on all members, so any other node keeps its timing, unless $config has that key.
 class buoy (
   Hash[String[1], Data]          $config,
   Sensitive[String[1]]           $secret,
@@ -16,15 +15,12 @@ class buoy (
   Integer[1, 9]                  $members = 3,
   Optional[Array[String[1]]]     $peers   = undef,
   Hash[String[1], Data]          $package = { 'ensure' => 'installed' },
-  Optional[Data]                 $initial_timing = undef,
 ) {
   $file    = '/etc/buoy/buoy.yaml'
   $cluster = "buoy-${config['cluster']}"
 
   if $facts['buoy_configured'] {
     $timing = $facts['buoy_configured']['kept']
-  } elsif $initial_timing {
-    $timing = { 'timing' => $initial_timing }
   } else {
     $timing = {}
   }
