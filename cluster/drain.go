@@ -81,7 +81,7 @@ func (l *loop) validateDrain(m fsm.Member, awaitsChecks bool) error {
 	case obstacle == placement.ObstacleFailing:
 		advice := fmt.Sprintf("; repair that first, or use --force to drain %s anyway", m.Name)
 		return fsm.Refuse(fsm.RefusedStandbysFail, "", ip.DescribeFailingStandbys(m.Name), advice)
-	case obstacle == placement.ObstacleNoRoom && !d.Paused: // During a pause, the address stays anyway.
+	case obstacle == placement.ObstacleNoRoom:
 		return fsm.Refusef("no other balancer has room for %s: add one, or use --force to drain %s anyway; the address then stays where it is", ip.IP, m.Name)
 	}
 	return nil

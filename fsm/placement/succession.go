@@ -88,12 +88,13 @@ func (p *placer) assessSuccession(addr Address) (result Succession) {
 }
 
 // findObstacle returns what speaks against moving addr away from holder on purpose. targets are the members to which it could
-// move, best first. Only the first target matters, because the address would go there. During a pause it would not.
+// move, best first. Only the first target matters, because the address would go there. A pause changes
+// nothing, because the move would follow at its end.
 func (p *placer) findObstacle(addr Address, holder Candidate, targets []rankedTarget) Obstacle {
 	serves := p.servesSomeClients(addr, holder)
 	if len(targets) > 0 {
 		switch first := targets[0].concerns; {
-		case !serves, p.Paused:
+		case !serves:
 			return ""
 		case len(first.preventing(plannedMove)) > 0:
 			return ObstacleFailing

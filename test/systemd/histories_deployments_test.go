@@ -128,11 +128,12 @@ func TestHistoryPlannedStepsAtOnce(t *testing.T) {
 	lb1.wantFailure("buoy drain", "lb2 is giving up", "behind lb3")
 	lb1.wantFailure("buoy leave", "nothing was changed", "lb2 is giving up")
 
-	// With the servers of the last good standby in maintenance, the drain of the holder is still accepted.
+	// With the servers of the last good standby in maintenance, the drain of the holder must be forced.
 	lb2.run("buoy undrain")
 	lb1.editHAProxy(`s/ check$/ check disabled/`)
 	lb2.awaitFindingCode(view.HealthWarning, view.FailedCheck, lb1)
-	out := lb2.run("buoy drain")
+	lb2.wantFailure("buoy drain", "no standby can serve", "--force")
+	out := lb2.run("buoy drain --force")
 	if t.Log(out); !strings.Contains(out, "although") {
 		t.Error("the drain does not say that clients would fail after the pause")
 	}

@@ -119,15 +119,18 @@ var standbys = slices.Concat(parallelSteps(), []history{
 			s.failf("lb2 has left, and has the address: %s", s.describe())
 		}
 	}},
-	{"a drain during a pause is not refused", onShapes(threeEqual), func(s *site) {
+	{"a drain during a pause is refused as without it", onAllProviders(threeEqual), func(s *site) {
 		s.mustRequest(fsm.RequestPause, nil)
 		for _, standby := range s.machines[1:3] {
 			standby.setFaults(func(f *faults) { f.inMaintenance = true })
 		}
 		s.advance(settle)
+		s.wantDrainRefused()
 		s.wantLoss(`"buoy resume" would move 203.0.113.10 to lb3, although lb3 cannot serve`)
-		s.mustRequest(fsm.RequestDrain, s.lb(1))
+		s.must(s.sendRequest(fsm.Request{Kind: fsm.RequestDrain, Member: "lb1", Force: true}))
 		s.wantMoves(0, settle)
+		s.mustRequest(fsm.RequestResume, nil)
+		s.wantHolder(s.lb(3), 10*time.Second)
 	}},
 })
 
@@ -140,6 +143,14 @@ func releaseGreen(s *site, blue fsm.BackendState) {
 	s.wantLoss("cannot serve backend web")
 	s.mustRequest(fsm.RequestDrain, s.lb(1))
 	s.wantMoves(1, settle)
+}
+
+// wantDrainRefused expects that the leader refuses to drain lb1 because of its standbys.
+func (s *site) wantDrainRefused() {
+	_, err := s.leader().daemon.Do(s.t.Context(), fsm.Request{Kind: fsm.RequestDrain, Member: "lb1"})
+	if refusal, ok := errors.AsType[*fsm.RefusedError](err); !ok || refusal.Kind != fsm.RefusedStandbysFail {
+		s.failf("the drain has ended with %v", err)
+	}
 }
 
 // wantLoss expects that a drain of lb1 would print text.
