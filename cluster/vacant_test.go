@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -118,21 +119,26 @@ func TestHolderThatMayServeGetsTheAddressBack(t *testing.T) {
 	}
 }
 
+// pauseWithSecondAddress forms a cluster on a segment in which lb1 has two addresses, and pauses it.
+func (w *world) pauseWithSecondAddress(second netip.Addr) {
+	w.t.Helper()
+	w.local, w.segment = true, newSegment(w)
+	for name, priority := range map[string]int{"lb1": 150, "lb2": 100, "lb3": 50} {
+		w.addNode(name, priority, func(n *testNode) { n.ips = append(n.ips, second) })
+	}
+	w.formCluster("lb1", "lb2", "lb3")
+	w.servedBy("lb1", 10*time.Second)
+	time.Sleep(2 * tickInterval)
+	w.pauseMoves()
+}
+
 // TestHolderLeavesASecondAddressToAnotherMachine: during a pause, the members lose each other, and the operator gives
 // only the second address away.
 func TestHolderLeavesASecondAddressToAnotherMachine(t *testing.T) {
 	testutil.SlowWithRace(t)
 	second := testIP.Next()
 	withEmptyWorld(t, func(t *testing.T, w *world) {
-		w.local, w.segment = true, newSegment(w)
-		for name, priority := range map[string]int{"lb1": 150, "lb2": 100, "lb3": 50} {
-			w.addNode(name, priority, func(n *testNode) { n.ips = append(n.ips, second) })
-		}
-		w.formCluster("lb1", "lb2", "lb3")
-		w.servedBy("lb1", 10*time.Second)
-		time.Sleep(2 * tickInterval)
-		w.pauseMoves()
-
+		w.pauseWithSecondAddress(second)
 		w.setIsolated("lb1", true)
 		time.Sleep(5 * time.Second)
 		w.segment.stranger(second, "stranger")
@@ -167,36 +173,120 @@ func TestHolderLeavesTheAddressToItsKeepalived(t *testing.T) {
 	})
 }
 
-// TestRestartDuringAPauseClaimsNothing has the cases in which a claim would leave the address on two machines.
-func TestRestartDuringAPauseClaimsNothing(t *testing.T) {
+func TestRestartDuringAPauseClaimsAgain(t *testing.T) {
 	testutil.SlowWithRace(t)
-	for name, play := range map[string]func(w *world){
-		"the operator adds it elsewhere afterwards": func(w *world) {
-			w.nodes["lb1"].restartDaemon(time.Second)
-			w.wantNoClaimFor(20 * time.Second)
-			w.segment.stranger(testIP, "stranger")
-		},
-		"the holder boots while its switch port blocks": func(w *world) {
-			w.nodes["lb1"].stopDaemon()
-			w.segment.stranger(testIP, "stranger")
-			w.segment.set(w.segment.blind, "lb1", true)
+	for name, restart := range map[string]func(w *world){
+		"a restart": func(w *world) { w.nodes["lb1"].restartDaemon(time.Second) },
+		"a crash": func(w *world) {
+			w.nodes["lb1"].killDaemon()
+			time.Sleep(time.Second)
 			w.nodes["lb1"].startDaemon()
 		},
-		"keepalived runs only on another machine, and stops there": func(w *world) {
-			w.segment.moveKeepalived("lb2")
-			w.nodes["lb1"].restartDaemon(time.Second)
-			w.wantNoClaimFor(time.Minute)
-			w.segment.moveKeepalived("")
+		"a long stop": func(w *world) {
+			w.nodes["lb1"].stopDaemon()
+			w.wantNoClaimFor(5 * time.Minute)
+			w.nodes["lb1"].startDaemon()
 		},
+		"a restart of all, the holder first": func(w *world) {
+			for _, name := range []string{"lb1", "lb2", "lb3"} {
+				w.nodes[name].restartDaemon(time.Second)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			threeOnASegment(t, func(t *testing.T, w *world) {
+				w.pauseMoves()
+				for range 2 {
+					restart(w)
+					w.servedBy("lb1", 4*time.Second)
+					time.Sleep(time.Minute)
+				}
+				if drifts := w.countDrifts(); drifts > 0 {
+					t.Errorf("%d restarts count as drifts", drifts)
+				}
+			})
+		})
+	}
+}
+
+// TestRestartDuringAPauseClaimsNothing has the cases in which a claim may leave the address on two machines.
+func TestRestartDuringAPauseClaimsNothing(t *testing.T) {
+	testutil.SlowWithRace(t)
+	for name, meanwhile := range map[string]func(w *world){
+		"the holder is drained":       func(w *world) { w.drain("lb1", 0) },
+		"another machine answers":     func(w *world) { w.segment.stranger(testIP, "stranger") },
+		"its keepalived is enabled":   func(w *world) { w.segment.set(w.segment.keepalivedEnabled, "lb1", true) },
+		"its keepalived is master":    func(w *world) { w.segment.moveKeepalived("lb1") },
+		"a standby's keepalived runs": func(w *world) { w.segment.moveKeepalived("lb2") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			threeOnASegment(t, func(_ *testing.T, w *world) {
 				w.pauseMoves()
-				play(w)
-				w.wantNoClaimFor(time.Minute)
+				w.nodes["lb1"].stopDaemon()
+				time.Sleep(3 * tickInterval)
+				meanwhile(w)
+				w.nodes["lb1"].startDaemon()
+				w.wantNoClaimFor(2 * time.Minute)
 			})
 		})
 	}
+}
+
+// TestClusterThatBeginsPausedClaimsNothing: keepalived is disabled on its master, and its backup is slow to take over.
+func TestClusterThatBeginsPausedClaimsNothing(t *testing.T) {
+	testutil.SlowWithRace(t)
+	withEmptyWorld(t, func(_ *testing.T, w *world) {
+		w.local, w.segment = true, newSegment(w)
+		for name, priority := range map[string]int{"lb1": 150, "lb2": 100, "lb3": 50} {
+			w.addNode(name, priority, nil)
+		}
+		w.nodes["lb1"].Members.FirstPause.Store(&fsm.Pause{By: "lb1"})
+		w.segment.moveKeepalived("lb1")
+		w.formCluster("lb1", "lb2", "lb3")
+		w.wantNoClaimFor(time.Minute)
+		w.segment.moveKeepalived("")
+		w.nodes["lb1"].restartDaemon(time.Second)
+		w.wantNoClaimFor(time.Minute)
+	})
+}
+
+// TestRestartDuringAPauseWaitsForHAProxy: the new process has not seen the other machine, which may only be rebooting.
+func TestRestartDuringAPauseWaitsForHAProxy(t *testing.T) {
+	testutil.SlowWithRace(t)
+	threeOnASegment(t, func(_ *testing.T, w *world) {
+		lb1 := w.nodes["lb1"]
+		w.pauseMoves()
+		lb1.reportChecks(newFailedHAProxyCheck(fsm.CauseGone))
+		w.lendAddress()
+		lb1.restartDaemon(time.Second)
+		lb1.reportChecks(newFailedHAProxyCheck(fsm.CauseGone))
+		w.wantNoClaimFor(time.Minute)
+		lb1.passHAProxyCheck()
+		w.servedBy("lb1", 3*askTime)
+	})
+}
+
+func TestRestartDuringAPauseLeavesASecondAddressToAnotherMachine(t *testing.T) {
+	testutil.SlowWithRace(t)
+	second := testIP.Next()
+	withEmptyWorld(t, func(t *testing.T, w *world) {
+		w.pauseWithSecondAddress(second)
+		w.nodes["lb1"].stopDaemon()
+		w.segment.stranger(second, "stranger")
+		w.nodes["lb1"].startDaemon()
+		w.servedBy("lb1", 4*time.Second)
+		time.Sleep(time.Minute)
+		if carriers := w.segment.listCarriers(second); len(carriers) > 0 {
+			t.Errorf("%v has the second address too", carriers)
+		}
+
+		w.segment.stranger(second, "")
+		w.nodes["lb1"].restartDaemon(time.Second)
+		time.Sleep(4 * time.Second)
+		if first, other := w.segment.server(testIP), w.segment.server(second); first != "lb1" || other != "lb1" {
+			t.Errorf("the addresses are on %q and %q", first, other)
+		}
+	})
 }
 
 // TestHandOverFromKeepalivedWhileNobodyIsEligible: the resume claims nothing, and then keepalived takes the address along.

@@ -103,7 +103,8 @@ type Address struct {
 	// Vacant is true if the address is on an own network, and its holder has to claim it again to have it. There a
 	// claim ends with the holder's leadership. Vacant is never true in a cloud, or with the provider command.
 	Vacant bool
-	// WasElsewhere is true if the holder leads, and has last seen the address on another machine.
+	// WasElsewhere is true if the holder leads, and has last seen the address on another machine, or has been restarted
+	// during a pause and has not had the address since.
 	WasElsewhere bool
 	// FoundAt is the ID of the member to which the cloud has assigned the address, if that is not Holder. It is "" if
 	// the address is on Holder, unassigned, or on a machine outside the cluster.

@@ -10,8 +10,7 @@ func (s Status) pausedFinding() Finding {
 	}
 	if s.OnOwnNetwork() {
 		// Only a leader that has been keepalived's master knows of keepalived.
-		return f.AddSentence("No other member takes the address, and buoy gives it up if the holder's daemon restarts").
-			AddSentence("Before a restart, use a drain instead of a pause").
+		return f.AddSentence("No other member takes the address, even if its holder dies").
 			Advise("end the pause: %s. If keepalived still moves the address, follow %s instead", commandResume, handOverManual)
 	}
 	return f.AddSentence("The address stays where it is, even if its member dies").Advise("end the pause: %s", commandResume)

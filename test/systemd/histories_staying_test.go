@@ -83,13 +83,22 @@ func TestHistoryAfterKeepalivedPause(t *testing.T) {
 	})
 	n.awaitCarriedOnlyBy(lb1)
 
-	lb1.run("systemctl restart buoy")
+	n.wantGapBelow(6*time.Second, "the restart", func() { lb1.run("systemctl restart buoy") })
+	n.awaitCarriedOnlyBy(lb1)
+	n.wantGapBelow(8*time.Second, "the crash", func() { lb1.run("systemctl kill --signal KILL buoy; sleep 2") })
+	n.awaitCarriedOnlyBy(lb1)
+	lb1.runAndLog("buoy status; buoy history")
+
+	lb1.run("buoy drain; systemctl restart buoy")
 	lb1.awaitStatusText("held by nobody")
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if lb1.carries(n.ips[0]) {
-			t.Fatal("the new process has claimed the address during the pause")
-		}
-	}
+	n.wantNoClaimFor(5*time.Second, n.ips[0])
+
+	runOnHost(t, "ip", "address", "add", n.ips[0], "dev", "vpc")
+	lb1.run("systemctl stop buoy")
+	n.machines[1].run("buoy undrain lb1")
+	lb1.run("systemctl reset-failed buoy; systemctl start buoy")
+	testutil.Eventually(t, "lb1 claims the other address", func() bool { return lb1.carries(n.ips[1]) })
+	n.wantNoClaimFor(5*time.Second, n.ips[0])
 }
 
 func TestHistoryAfterKeepalivedWitnessAway(t *testing.T) {

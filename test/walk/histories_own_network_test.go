@@ -69,11 +69,17 @@ var stayingHistories = []history{
 		s.lb(1).killDaemon()
 		s.advance(time.Minute)
 		s.wantHolder(nil, 0)
-		s.lb(1).startDaemon() // This process has never had the address.
+		s.lb(1).startDaemon()
+		s.wantHolder(s.lb(1), 4*time.Second)
+	}},
+	{"the holder reboots during a pause", ownNetworks, func(s *site) {
+		s.mustRequest(fsm.RequestPause, nil)
+		s.lb(1).stopDaemon(false)
+		s.lb(1).powerOff()
 		s.advance(time.Minute)
 		s.wantHolder(nil, 0)
-		s.mustRequest(fsm.RequestResume, nil)
-		s.wantHolder(s.lb(1), 3*time.Second)
+		s.lb(1).startDaemon()
+		s.wantHolder(s.lb(1), 4*time.Second)
 	}},
 	{"a transfer during a pause outlasts the holder's new claim", ownNetworks, func(s *site) {
 		s.mustRequest(fsm.RequestPause, nil)

@@ -134,7 +134,7 @@ func (j *safetyJudge) isClaimToStay(m move) bool {
 	}
 	if !j.pausedAt.IsZero() {
 		return slices.ContainsFunc(j.cloud.moves, func(earlier move) bool {
-			return earlier.by == m.by && earlier.process == m.process && earlier.asked.Before(m.asked)
+			return earlier.by == m.by && earlier.asked.Before(m.asked)
 		})
 	}
 	isOtherFit := func(other *machine) bool {
@@ -240,20 +240,20 @@ func TestSimSafetyJudge(t *testing.T) {
 	})
 	withSite(t, ownNetwork, func(s *site) {
 		j, holder := newSafetyJudge(s), s.lb(1)
-		want := func(breach string, process int) {
+		want := func(breach string, m *machine) {
 			s.advance(10 * time.Second)
 			s.locked(func() {
-				if got := j.findBreach(move{ip: s.ips[0], from: holder, to: holder, by: holder, process: process, asked: time.Now()}); got != breach {
-					t.Errorf("a new claim of the holder: got %q, want %q", got, breach)
+				if got := j.findBreach(move{ip: s.ips[0], from: m, to: m, by: m, asked: time.Now()}); got != breach {
+					t.Errorf("a new claim of %v: got %q, want %q", m, got, breach)
 				}
 			})
 		}
 		holder.setFaults(haproxyDies)
-		want("forbidden target", holder.process)
+		want("forbidden target", holder)
 		s.lb(2).setFaults(haproxyDies)
-		want("", holder.process)
+		want("", holder)
 		j.pause()
-		want("", holder.process)
-		want("forbidden write", holder.process+1)
+		want("", holder)
+		want("forbidden write", s.lb(3)) // It has never had the address.
 	})
 }
