@@ -57,6 +57,10 @@ var reasonTemplates = map[Code]string{
 	ReasonFailedTrial:  "the same problem came back after the last move, so buoy waits {delay}",
 	ReasonExcused:      "an operator moved the address here despite this fault",
 
+	// Why an address stays at a holder whose daemon is stopped.
+	ReasonStandbysFail:     "{holder} still accepts clients, and no standby can serve them, because {detail}",
+	ReasonStandbyUnchecked: "{holder} still accepts clients, and it is not known yet whether {member} can serve them",
+
 	// Why an address does not move to a member that would otherwise get it.
 	ReasonHolding:             "{member} holds the address",
 	ReasonMoving:              "the address is moving to {member}",

@@ -49,8 +49,13 @@ func Decide(view View, now time.Time) Decision {
 		}
 	}
 	for _, addr := range view.Addresses {
-		result.Successions = append(result.Successions, placer.assessSuccession(addr))
+		succession := placer.assessSuccession(addr)
+		if running, mayServe := placer.assessStoppedHolder(addr); mayServe { // Its drain would harm the same clients.
+			succession.Obstacle, succession.Faults, succession.Loss = running.Obstacle, running.Faults, running.Loss
+		}
+		result.Successions = append(result.Successions, succession)
 	}
+	result.Memory.stoppedHolders = placer.rememberStoppedHolders(result.Placements)
 	if view.Leader == view.Self {
 		result.Entries = slices.Concat(placer.backendEntries(), probeRecordEntries(view), placer.symptomEntries())
 	}

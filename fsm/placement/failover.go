@@ -34,6 +34,9 @@ const (
 // best eligible member, unless a grace period or another wait applies. If no member is eligible, the address stays,
 // because even a failing balancer may serve some requests.
 func (p *placer) replaceHolder(addr Address, holder Candidate, why fsm.Reason) Placement {
+	if kept, isKept := p.keepOnStoppedHolder(addr, holder); isKept {
+		return kept
+	}
 	stay := Placement{IP: addr.IP, Member: addr.Holder, Leave: true}
 	graceCode, delay := gracePeriod(holder, why.Code)
 	graceEnd := holder.eligibilitySince.Add(delay)

@@ -15,6 +15,8 @@ type Memory struct {
 	// comparison is used in a two-node cluster whose holder has stopped answering the standby. It sums up the requests that the
 	// standby has since sent to both HAProxies, to find out which of them serves clients better.
 	comparison Comparison
+	// stoppedHolders has the holders in a cloud whose daemons are stopped, by member ID.
+	stoppedHolders map[string]stoppedHolder
 }
 
 // eligibility records whether a member may hold an address, and when this leader last saw that change.

@@ -26,6 +26,9 @@ type Candidate struct {
 	// PortsClosed is true if the member's daemon is not running, and its machine also refuses connections on
 	// the client ports.
 	PortsClosed bool
+	// PortsSilent is true if the member's daemon is not running, and its client ports have ceased to accept the
+	// leader's connections, even if they do not refuse them.
+	PortsSilent bool
 	// CaughtUp is true if the member's Raft log is recent enough for it to become leader.
 	CaughtUp bool
 	// Drained is true if an operator has taken the member out of service with `buoy drain`.

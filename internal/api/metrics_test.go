@@ -171,6 +171,17 @@ buoy_spare_voters{cluster="web",node="lb2"} 0
 `, "address_held", "pair", "spare_voters")
 }
 
+// TestMetricsOfAStoppedHolder: the address counts as held while it stays because of the standbys.
+func TestMetricsOfAStoppedHolder(t *testing.T) {
+	s := threeNodes()
+	s.Members[0].State, s.Addresses[0].Wait = view.StateUnreachable, &view.Wait{Code: fsm.ReasonStandbysFail}
+	shows(t, scrape(t, api.NewMetrics("web", "lb1"), s), `
+# HELP buoy_address_held Whether a member that can serve has the floating IP, according to the cloud's last answer.
+# TYPE buoy_address_held gauge
+buoy_address_held{cluster="web",ip="203.0.113.10",node="lb1"} 1
+`, "address_held")
+}
+
 // leadersOnly are the metrics that only the leader has.
 var leadersOnly = []string{
 	"buoy_address_held", "buoy_address_verified_timestamp_seconds", "buoy_eligible_members", "buoy_member_off",

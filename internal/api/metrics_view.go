@@ -133,7 +133,7 @@ func (m metricWriter) writeCluster(s view.Status) {
 	for _, ip := range s.Addresses {
 		holder, ok := s.Member(ip.Holder)
 		here := slices.Contains([]view.AddressState{view.AddressClaimed, view.AddressUnverified, view.AddressPaused}, ip.State)
-		held := here && ok && (!holder.CannotServe() || holder.MayServe()) && ip.CutOff == ""
+		held := here && ok && (!holder.CannotServe() || holder.MayServe() || ip.IsOnStoppedHolder()) && ip.CutOff == ""
 		m.writeBool("address_held", "Whether a member that can serve has the floating IP, according to the cloud's last answer.", held, "ip", ip.IP.String())
 		if ip.VerifiedAt != nil {
 			m.writeGauge("address_verified_timestamp_seconds", "When the cloud last confirmed the holder of the floating IP.", float64(ip.VerifiedAt.UnixMilli())/1000, "ip", ip.IP.String())
