@@ -12,7 +12,8 @@ const longHeartbeat = 3 * time.Second
 
 // differentTimers are the histories in which the members' timers differ, as during an upgrade.
 var differentTimers = []history{
-	{"a leader with longer timers is cut off after a failback", onShapes(onLayer2, rankedAndWitness.withProvider(layer2)),
+	{"a leader with longer timers is cut off after a failback",
+		onShapes(onLayer2, rankedAndWitness.withProvider(layer2)),
 		func(s *site) {
 			for _, heartbeat := range []time.Duration{setupHeartbeat, longHeartbeat} {
 				s.lb(1).restartWithHeartbeat(heartbeat)
@@ -23,7 +24,7 @@ var differentTimers = []history{
 		s.lb(1).restartWithHeartbeat(lanHeartbeat)
 		s.cutOffAfterFailbacks()
 	}},
-	{"a leader is cut off after the standbys have got shorter timers", onShapes(onLayer2.withSetupTiming()), func(s *site) {
+	{"a leader is cut off after the standbys get shorter timers", onShapes(onLayer2.withSetupTiming()), func(s *site) {
 		s.wantServedThroughout(func() {
 			s.lb(3).restartWithHeartbeat(lanHeartbeat)
 			s.lb(2).restartWithHeartbeat(lanHeartbeat)

@@ -193,11 +193,10 @@ func (m *machine) startDaemon() {
 // describeForDaemon returns what the next daemon finds on the machine. The caller has the lock.
 func (m *machine) describeForDaemon() host.Machine {
 	p := process{m, m.process}
-	bootedAt := m.bootedAt
+	bootedAt, heartbeat := m.bootedAt, cmp.Or(m.ownHeartbeat, m.heartbeat, lanHeartbeat)
 	config := host.Machine{
-		Member: m.member, Spread: m.spread, Local: m.provider == layer2,
-		Heartbeat: cmp.Or(m.ownHeartbeat, m.heartbeat, lanHeartbeat),
-		Disk:      m.disk, AwaitWrite: m.newDiskQueue(), Transport: m.transport, Dial: p.dial, Linked: p.isLinked, Connect: p.connectPrivately,
+		Member: m.member, Spread: m.spread, Heartbeat: heartbeat, Local: m.provider == layer2,
+		Disk: m.disk, AwaitWrite: m.newDiskQueue(), Transport: m.transport, Dial: p.dial, Linked: p.isLinked, Connect: p.connectPrivately,
 		LosesReports: func() bool { return m.checkLocked(func() bool { return m.losesReports }) },
 		Outside:      m.outsideOptions(), Compare: m.compareWithHolder, Boottime: func() time.Duration { return time.Since(bootedAt) },
 		Notify: func(e fsm.Event) { m.locked(func() { m.events = append(m.events, e) }) },
