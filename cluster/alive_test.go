@@ -18,13 +18,18 @@ func TestAHungLoopIsNotAlive(t *testing.T) {
 		}
 		hung := make(chan struct{})
 		n.postToLoop(func(*loop) { <-hung })
-		time.Sleep(maxStepAge + tickInterval)
+		time.Sleep(tickInterval)
+		steps, _ := n.Progress()
+		time.Sleep(maxStepAge)
+		if now, hasEnded := n.Progress(); now != steps || hasEnded {
+			t.Errorf("a hung loop has got from step %d to %d; ended: %v", steps, now, hasEnded)
+		}
 		if n.Alive() {
 			t.Error("a hung loop counts as alive")
 		}
 		close(hung)
 		time.Sleep(tickInterval)
-		if !n.Alive() {
+		if now, _ := n.Progress(); now == steps || !n.Alive() {
 			t.Error("a loop that turns over again counts as hung")
 		}
 	})

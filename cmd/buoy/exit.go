@@ -27,7 +27,7 @@ const (
 	exitOK      = 0
 	exitFailure = 1  // the command failed, or the answer is no
 	exitUsage   = 2  // a mistake in the command line, the configuration, the secret, the token, a hook, an alert or the rights
-	exitWedged  = 70 // the leader cannot commit anything, and the daemon needs a restart
+	exitWedged  = 70 // the main loop hangs or the leader cannot commit anything, and the daemon needs a restart
 )
 
 // abortOnPanic makes a panic end the process with SIGABRT. By default Go exits with status 2, which equals exitUsage.

@@ -15,9 +15,9 @@ func sdNotify(state string, log hclog.Logger) {
 	}
 }
 
-// notifyWatchdog notifies the service manager regularly while alive returns true. Without these messages, the service
-// manager restarts the daemon.
-func notifyWatchdog(ctx context.Context, alive func() bool, log hclog.Logger) {
+// notifyWatchdog notifies the service manager regularly until ctx ends. Without these messages, the service manager
+// restarts the daemon.
+func notifyWatchdog(ctx context.Context, log hclog.Logger) {
 	interval, err := sd.SdWatchdogEnabled(false)
 	if err != nil {
 		log.Warn("cannot read systemd's watchdog settings", "error", err)
@@ -27,19 +27,12 @@ func notifyWatchdog(ctx context.Context, alive func() bool, log hclog.Logger) {
 	}
 	tick := time.NewTicker(interval / 3)
 	defer tick.Stop()
-	notified := true
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-		}
-		if alive() {
 			sdNotify(sd.SdNotifyWatchdog, log)
-			notified = true
-		} else if notified {
-			log.Error("the main loop hangs: systemd will restart this daemon", "within", interval)
-			notified = false
 		}
 	}
 }

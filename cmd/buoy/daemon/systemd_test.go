@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // manager simulates the service manager. It returns the messages received so far.
@@ -51,21 +51,23 @@ func manager(t *testing.T) (messages func() []string) {
 	}
 }
 
-// The watchdog is notified while the loop runs, and no longer when it hangs.
+// The watchdog is notified again and again, until the context ends.
 func TestNotifyWatchdog(t *testing.T) {
 	messages := manager(t)
-	t.Setenv("WATCHDOG_USEC", "30000")
+	t.Setenv("WATCHDOG_USEC", "300000")
+	t.Setenv("WATCHDOG_PID", "")
 	ctx, cancel := context.WithCancel(t.Context())
-	turns := []bool{true, true, false, false, false}
-	notifyWatchdog(ctx, func() bool {
-		alive := turns[0]
-		if turns = turns[1:]; len(turns) == 0 {
-			cancel()
-		}
-		return alive
-	}, hclog.NewNullLogger())
-	if got := messages(); !slices.Equal(got, []string{"WATCHDOG=1", "WATCHDOG=1"}) {
-		t.Errorf("got %q, want two watchdog messages", got)
+	done := make(chan struct{})
+	go func() { defer close(done); notifyWatchdog(ctx, hclog.NewNullLogger()) }()
+	var got []string
+	testutil.Eventually(t, "two messages", func() bool {
+		got = append(got, messages()...)
+		return len(got) >= 2
+	})
+	cancel()
+	<-done
+	if !slices.Equal(got[:2], []string{"WATCHDOG=1", "WATCHDOG=1"}) {
+		t.Errorf("got %q, want watchdog messages", got)
 	}
 }
 
@@ -149,53 +151,5 @@ func TestLoggerOffTheJournal(t *testing.T) {
 	newLogger(config.Log{Level: "info", Format: "text"}, &out, &logLevel{}).Info("running")
 	if !regexp.MustCompile(`^\d{4}-\d\d-\d\d `).Match(out.Bytes()) {
 		t.Errorf("got %q, want a time and no priority", &out)
-	}
-}
-
-// TestWatchdogFollowsTheLoop: the service manager is notified only while the loop runs.
-func TestWatchdogFollowsTheLoop(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "n")
-	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer manager.Close()
-	t.Setenv("NOTIFY_SOCKET", path)
-	t.Setenv("WATCHDOG_USEC", "30000")
-	t.Setenv("WATCHDOG_PID", "")
-	var stuck atomic.Bool
-	asked := make(chan bool, 1000)
-	alive := func() bool {
-		asked <- !stuck.Load()
-		return !stuck.Load()
-	}
-	done := make(chan struct{})
-	go func() { defer close(done); notifyWatchdog(t.Context(), alive, hclog.NewNullLogger()) }()
-	t.Cleanup(func() { <-done })
-
-	buf := make([]byte, 64)
-	_ = manager.SetReadDeadline(time.Now().Add(30 * time.Second))
-	if n, err := manager.Read(buf); err != nil || string(buf[:n]) != "WATCHDOG=1" {
-		t.Fatalf("got %q, %v", buf[:n], err)
-	}
-	stuck.Store(true)
-	for no := 0; no < 3; {
-		if !<-asked {
-			no++
-		}
-	}
-	fed := len(asked)
-	for {
-		_ = manager.SetReadDeadline(time.Now().Add(time.Millisecond))
-		if _, err := manager.Read(buf); err != nil {
-			break // what was fed before it got stuck has been read
-		}
-	}
-	for range 3 {
-		<-asked
-	}
-	_ = manager.SetReadDeadline(time.Now().Add(time.Millisecond))
-	if n, err := manager.Read(buf); err == nil {
-		t.Errorf("fed while stuck: %q (%d)", buf[:n], fed)
 	}
 }
