@@ -24,9 +24,22 @@ type Demand struct {
 	// Starved lists the IDs of the members whose clients got only errors, and that have not shown since that they can serve
 	// again. A former holder has no clients, so without this list it would look healthy.
 	Starved []string `json:"starved,omitempty"`
+	// Failed lists the members that have lost an address because their unchecked backends failed, and that have not
+	// served since. An unchecked backend without clients looks healthy too.
+	Failed []FailedMember `json:"failed,omitempty"`
 	// At is when the leader made this list, by that leader's clock.
 	At time.Time `json:"at,omitzero"`
 	Receipt
+}
+
+// FailedMember records that an address has left a member because all connections to its unchecked backends failed.
+type FailedMember struct {
+	// Member is the member's ID.
+	Member string `json:"member"`
+	// Failure names the backends.
+	Failure Failure `json:"failure"`
+	// At is the time of the move (Transition.At).
+	At time.Time `json:"at"`
 }
 
 // Usage records how much traffic one backend had when the list of backends in use was made (Demand.At).

@@ -75,6 +75,7 @@ var reasonTemplates = map[Code]string{
 	ReasonHoldsMore:           "{member} already holds more addresses",
 	ReasonOnTrial:             "it is too early to tell whether the last fault is over",
 	ReasonWasSilent:           "the address was unreachable when it was last on {member}",
+	ReasonHasNotServed:        "all connections to {detail} failed when the address was last on {member}",
 	ReasonMayNotBeReached:     "{member} may be unreachable from outside",
 	ReasonPinned:              "an operator's transfer overrides the higher priority of {member}",
 

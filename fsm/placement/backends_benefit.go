@@ -39,9 +39,12 @@ func (p *placer) assessBenefit(holder, standby Candidate, compared serviceCompar
 			return clearBenefit
 		}
 	}
+	isNotIgnored := func(backend fsm.Backend) bool { return !includesBackend(ignored, backend.Name) }
+	if slices.ContainsFunc(p.listBackendsToTry(holder, standby), isNotIgnored) {
+		return possibleBenefit // Only a trial can show whether the standby reaches servers that have no check.
+	}
 	if atStandby == nil || atStandby.Overdue {
 		// The state of the standby's backends is unknown, so a move is worth trying only if no backend works on the holder.
-		isNotIgnored := func(backend fsm.Backend) bool { return !includesBackend(ignored, backend.Name) }
 		if compared.servedSize == 0 && slices.ContainsFunc(compared.failing, isNotIgnored) {
 			return possibleBenefit
 		}

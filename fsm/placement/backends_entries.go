@@ -1,6 +1,8 @@
 package placement
 
 import (
+	"slices"
+
 	"github.com/buoy-lb/buoy/fsm"
 )
 
@@ -16,6 +18,8 @@ func (p *placer) backendEntries() (entries []fsm.Command) {
 		}
 	}
 	demand, due := withReportedBackends(p.Demand, reported, p.now)
+	demand.Failed = p.failedMembers
+	due = due || !slices.EqualFunc(demand.Failed, p.Demand.Failed, isSameFailedMember)
 	if demand, changed := p.withMembersServingOnlyErrors(demand); due || changed {
 		entries = append(entries, fsm.Command{Demand: &demand})
 	}

@@ -27,6 +27,14 @@ func (p *placer) rescueFailingBackends(addr Address, holder Candidate, target ra
 		result.why.Detail = fsm.HomePage
 		result.why.Failure.Starved = true
 	}
+	toTry := p.listBackendsToTry(holder, standby)
+	isUnchecked := benefit == possibleBenefit && len(toTry) > 0 && !result.why.Failure.Starved
+	if isUnchecked {
+		compared.servedSize -= totalSize(p.listUncheckedFailures(holder)) // HAProxy takes their servers for up.
+		result.why.Code, result.why.Detail = fsm.ReasonServesBetter, holder.describeBackends(toTry)
+		result.why.Failure = newFailure(toTry, false)
+		result.why.Failure.Unchecked = true
+	}
 	servesNobody := compared.replacesDeadHAProxy || holder.yieldsWithoutServers()
 	switch {
 	case servesNobody && target.reportedService() != nil:
@@ -63,7 +71,7 @@ func (p *placer) rescueFailingBackends(addr Address, holder Candidate, target ra
 		// holder's other failures justify this move by themselves.
 		record.Followed = 0
 	}
-	move := backendRescue{compared: compared, benefit: benefit, servesSome: servesSome}
+	move := backendRescue{compared: compared, benefit: benefit, servesSome: servesSome, isUnchecked: isUnchecked}
 	why := holdDownForBackends(target, record, move)
 	return result.delayedBy(p.remainingHoldDown(addr, record, why)), true
 }
@@ -73,13 +81,15 @@ type backendRescue struct {
 	compared   serviceComparison
 	benefit    moveBenefit
 	servesSome bool // true if the holder still serves some clients
+	// isUnchecked is true for the trial of unchecked backends. All other backends of the holder are idle then.
+	isUnchecked bool
 }
 
 // holdDownForBackends returns a Reason whose Delay is how long backends must have been down on the holder before the address moves
 // to target. The delay grows with the risk of the move, and is 0 for a target that is clearly better. record is the history of the
 // failure, including how often it has recurred after a move.
 func holdDownForBackends(target rankedTarget, record fsm.Doubt, move backendRescue) fsm.Reason {
-	servesMost := move.servesSome && move.compared.servedSize >= move.compared.restoredSize()
+	servesMost := move.servesSome && !move.isUnchecked && move.compared.servedSize >= move.compared.restoredSize()
 	if record.Followed > 0 {
 		failedTrial := fsm.Reason{Code: fsm.ReasonFailedTrial, Member: target.displayName(), Delay: partialFailureHoldDown}
 		if servesMost {

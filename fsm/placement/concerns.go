@@ -47,6 +47,8 @@ const (
 	lacksListedPorts
 	// onceUnanswered: like recentlyUnanswered, but longer ago.
 	onceUnanswered
+	// hasNotServed: an address has left the standby because its unchecked backends failed, and it has not served since.
+	hasNotServed
 	// lacksBackends: the standby could not serve some backends in use, or has not checked them yet. The holder may lack
 	// them too.
 	lacksBackends
@@ -205,6 +207,11 @@ func (p *placer) listBalancerConcerns(addr Address, holder, standby Candidate) (
 		all.add(concern{
 			kind: onlyErrors, prevents: prevents, loss: mayLoseAll, why: standby.describeLack(fsm.HomePage),
 		})
+	}
+	if failed, found := findFailedMember(p.failedMembers, standby); found {
+		why := standby.newReason(fsm.ReasonHasNotServed)
+		why.Detail = fsm.ListBackends(failed.Failure.Names())
+		all.add(concern{kind: hasNotServed, prevents: weightedMove, weight: failed.At.UnixMilli(), why: why})
 	}
 	if count := standby.extraExpiredCertificates; count > 0 {
 		isWorse := count > holder.extraExpiredCertificates && p.servesSomeClients(addr, holder)

@@ -33,6 +33,8 @@ type placer struct {
 	now time.Time
 	// original contains the addresses with their current holders, before place has reassigned any of them.
 	original []Address
+	// failedMembers is the result of listFailedMembers for the current holders.
+	failedMembers []fsm.FailedMember
 	// These maps cache the results of backendsInUse, compareService and findUnserved,
 	// which are the same for all addresses.
 	usedBackends  map[servicePair][]fsm.Backend
@@ -45,12 +47,14 @@ type servicePair struct{ holder, standby *fsm.Service }
 
 func newPlacer(view View, now time.Time) *placer {
 	view.Members = slices.SortedFunc(slices.Values(view.Members), compareBestFirst)
-	return &placer{
+	p := &placer{
 		View: view, now: now, original: view.Addresses,
 		usedBackends:  map[servicePair][]fsm.Backend{},
 		comparisons:   map[servicePair]serviceComparison{},
 		unservedSizes: map[servicePair]unservedBackends{},
 	}
+	p.failedMembers = p.listFailedMembers()
+	return p
 }
 
 // placementOrder returns the indexes of the addresses in the order in which their holders are chosen. Without `spread`,

@@ -144,7 +144,11 @@ func (p *placer) hasPassedTrial(trial fsm.Transition, record fsm.Doubt, addr Add
 // trial is that move. The problem must be present now, and the move must be recent enough (symptomTimes.trial).
 func (p *placer) hasRecurred(trial fsm.Transition, addr Address, holder Candidate) bool {
 	failure := trial.Failure
-	if trial.Age(p.now) >= timesBySymptom[failure.Symptom].trial || p.observeSymptom(failure, addr, holder) != symptomPresent {
+	length := timesBySymptom[failure.Symptom].trial
+	if failure.Unchecked {
+		length = recentSymptomWindow // Only clients show this failure, and on a quiet site they need minutes for that.
+	}
+	if trial.Age(p.now) >= length || p.observeSymptom(failure, addr, holder) != symptomPresent {
 		return false
 	}
 	// Backends also fail for unrelated reasons, so not every backend failure shows that the last move was useless. Count only the
@@ -186,7 +190,7 @@ func (p *placer) observeSymptom(failure fsm.Failure, addr Address, holder Candid
 	used := p.backendsInUse(service)
 	isFailing := func(backend fsm.Backend) bool { return failsForClients(service, backend) }
 	isUnknown := func(backend fsm.Backend) bool { return backend.State == fsm.BackendUnknown }
-	holderReportsFailure := service.Lowered || p.servesOnlyErrors(holder)
+	holderReportsFailure := service.Lowered || p.servesOnlyErrors(holder) || len(p.listUncheckedFailures(holder)) > 0
 	hasFailingBackend := isFailurePresent(failure, service) || slices.ContainsFunc(used, isFailing)
 	hasUnknownBackend := slices.ContainsFunc(used, isUnknown)
 	return symptomStateOf(holderReportsFailure || hasFailingBackend, hasUnknownBackend)

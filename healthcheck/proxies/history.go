@@ -21,6 +21,7 @@ type History struct {
 	unroutedTCP int       // the clients in TCP mode for which no backend has been chosen yet
 	totals      requestCounts
 	starving    starving
+	askingAt    time.Time // when the balancer's own requests may last have been under way
 }
 
 // requestCounts are sums over the overview. They count HTTP requests since the process started.
@@ -37,11 +38,19 @@ func (h *History) Update(r Request, t Table, now time.Time) {
 	if (!r.Details && len(r.ids) == 0) || t.PID != h.pid || t.PID != r.pid { // after a reload, the IDs may mean other backends
 		return
 	}
+	if h.WantsRequests(false, h.anyDetailsAt) { // The caller has begun these requests after the last reading.
+		h.askingAt = now
+	}
 	h.anyDetailsAt = now
 	cost, interval := time.Duration(0), h.detailsInterval()
 	for _, d := range t.details {
 		if b := h.byName[d.line.name]; b != nil {
-			h.unnoted.add(b, b.recordDetails(d, t.PID, now), now)
+			mayBeOwn := !d.line.tcp && h.askingAt.After(b.readAt) // The balancer sends itself only HTTP requests.
+			found := b.recordDetails(d, t.PID, now)
+			if b.hasServed(found) && !mayBeOwn {
+				b.servedAt = now
+			}
+			h.unnoted.add(b, found, now)
 			b.noteTimeForOthers(interval, now)
 			cost += h.estimateDetailsCost(b)
 		}

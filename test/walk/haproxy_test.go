@@ -32,13 +32,16 @@ type backendHistory struct {
 	broken    bool
 	changedAt time.Time
 	missedAt  time.Time // when a client last got an error
+
+	// Without checks: since when all connections fail, and when a client was last served.
+	failingSince, servedAt time.Time
 }
 
 // forgetClients deletes what a daemon that has just started cannot know.
 func (h *haproxyHistory) forgetClients() {
 	h.usedAt, h.usedPorts = time.Time{}, nil
 	for name, b := range h.backends {
-		b.missedAt = time.Time{}
+		b.missedAt, b.failingSince = time.Time{}, time.Time{}
 		h.backends[name] = b
 	}
 }
@@ -51,7 +54,11 @@ func (m *machine) setBackends(broken bool, names ...string) {
 			m.haproxy.backends = map[string]backendHistory{}
 		}
 		for _, name := range names {
-			if m.haproxy.backends[name].broken != broken {
+			switch history := m.haproxy.backends[name]; {
+			case m.unchecked: // Only clients notice the change.
+				history.broken = broken
+				m.haproxy.backends[name] = history
+			case history.broken != broken:
 				m.haproxy.backends[name] = backendHistory{broken: broken, changedAt: time.Now()}
 			}
 		}
@@ -206,7 +213,8 @@ func (m *machine) checkHAProxy() fsm.Check {
 	if m.replacedBackend == fsm.BackendAbsent { // The remaining backend has taken over its clients.
 		service.BackendCount--
 	}
-	c := fsm.Check{Name: "haproxy", Known: true, OK: true, NoServer: !down && m.countBroken() == len(backends), Service: service}
+	c := fsm.Check{Name: "haproxy", Known: true, OK: true, Service: service}
+	c.NoServer = !down && m.countBroken() == len(backends) && !m.unchecked
 	visited := m.holdsAny() && m.isReachedByClients() && !down
 	for _, name := range backends {
 		b := m.checkBackend(name, visited)
@@ -283,6 +291,8 @@ func (m *machine) checkBackend(name string, visited bool) fsm.Backend {
 		b.State = fsm.BackendShut
 	case name == "web" && m.replacedBackend != "":
 		b.State = m.replacedBackend
+	case m.unchecked:
+		return m.checkUncheckedBackend(b, visited)
 	case history.broken:
 		b.State, b.Missed = fsm.BackendBroken, now.Sub(history.missedAt) < 2*time.Minute
 		b.Failing = b.Missed

@@ -74,6 +74,7 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 		s.previous = []string{"lb1", "lb2", "lb3"}
 		withSite(t, s, upgradeAndRollBack)
 	})
+	t.Run("unchecked backends", testUncheckedBesideThePreviousRelease)
 	t.Run("walk", func(t *testing.T) {
 		forSeeds(t, 7, func(t *testing.T, seed uint64, random *rand.Rand) {
 			s := drawShape(seed, random)

@@ -51,6 +51,8 @@ type shape struct {
 	weighted bool
 	// listsShopPort says that clients use shopPort, and that each balancer that has it lists it in `ports`.
 	listsShopPort bool
+	// unchecked puts the backends into TCP mode, and takes the checks from their servers.
+	unchecked bool
 	// previous names the machines that run the previous release.
 	previous []string
 	// keeping names the machines that have keep_without_majority.
