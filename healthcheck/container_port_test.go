@@ -30,7 +30,7 @@ func TestDeadBehindAPublishedPort(t *testing.T) {
 		}
 	})
 	check := NewHAProxy(filepath.Join(t.TempDir(), "admin.sock"), "http://"+listener.Addr().String()+"/buoy-health", 0)
-	check.MonitorOptional, check.processName = true, "no-such-program"
+	check.MonitorOptional, check.processName = TolerateAll, "no-such-program"
 	defer check.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -28,6 +28,8 @@ type Site struct {
 	Demand fsm.Demand
 	Ports  []uint16
 	Host   netip.Addr // an address of this machine at which HAProxy is expected to listen
+	// Monitor is the monitor URL of a check with FindsMonitor.
+	Monitor FoundMonitor
 	// IsStandby says that other members have all addresses.
 	IsStandby bool
 	// Ask sends requests for the site to this balancer, as a client would. It returns how many get no answer, or one with a status

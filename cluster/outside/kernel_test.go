@@ -46,7 +46,10 @@ func (k *fakeKernel) Route(from, to netip.Addr) (network.Route, error) {
 // by the member named holder and whose clients arrive at anchorIP, port 443.
 func newKernelWatcher(kernel *fakeKernel, options Options, ip netip.Addr, holder string) *Watcher {
 	options.Network = kernel
-	w := New(options, Cluster{Self: "lb1", Ports: func() []uint16 { return []uint16{443} }})
+	w := New(options, Cluster{
+		Self: "lb1", Ports: func() []uint16 { return []uint16{443} },
+		OwnReport: func() fsm.Report { return fsm.Report{} }, ReportPorts: func(UsedPorts) {},
+	})
 	w.location.Store(&Location{LocalAddrs: map[netip.Addr]netip.Addr{ip: anchorIP}})
 	w.addresses = []netip.Addr{ip}
 	w.state.Claims = map[netip.Addr]fsm.Holding{ip: {Holder: holder}}

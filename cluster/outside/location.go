@@ -52,7 +52,7 @@ func (l *Location) selectAPIAddresses(ip netip.Addr, publicReplaced bool) (api [
 // own goroutine, because the lookups hang precisely when the network fails, and must not delay the detection of that failure.
 func (w *Watcher) runLocationUpdates(ctx context.Context) {
 	for {
-		if w.settings.Load().Enabled {
+		if w.settings.Load().Enabled || len(w.listDefaultPorts()) > 0 {
 			w.updateLocation(ctx)
 		}
 		if clock.Sleep(ctx, w.location.Load().chooseInterval()) != nil {

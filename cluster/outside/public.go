@@ -21,7 +21,7 @@ func (w *Watcher) addOwnEndpoints(report *fsm.Outside, now time.Time) {
 		}
 	}
 	w.public = public
-	report.Public, report.Ports = public, w.cluster.Ports()
+	report.Public, report.Ports = public, w.listProbedPorts()
 	// PublicReplaced tells the leader that a floating IP replaces the machine's public address, as at AWS. The leader then takes
 	// a missing public address for the result of a recent move. So set the flag only after the metadata service has been asked:
 	// before that, the address is missing merely because the daemon has just started.
@@ -65,7 +65,7 @@ func (w *Watcher) updateClosedPorts() {
 // findClosedPorts returns the configured client ports at which no program listens on the given address of this machine. A port is
 // assumed to be open if the kernel cannot be queried.
 func (w *Watcher) findClosedPorts(local netip.Addr) []uint16 {
-	return slices.DeleteFunc(slices.Clone(w.cluster.Ports()), func(port uint16) bool {
+	return slices.DeleteFunc(slices.Clone(w.listProbedPorts()), func(port uint16) bool {
 		_, listening, err := w.network.Queue(netip.AddrPortFrom(local, port))
 		return listening || err != nil
 	})

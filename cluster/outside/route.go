@@ -139,7 +139,7 @@ func (w *Watcher) checkFirstRoute(ip netip.Addr, history *routeHistory) {
 // Both results are false while none of this has happened.
 func (w *Watcher) evaluateNewRoute(ip netip.Addr, history *routeHistory, now time.Time) (works, fails bool) {
 	api := w.findRouteProbe(ip, history.held)
-	clients := w.traffic.sumPorts(ip, w.cluster.Ports())
+	clients := w.traffic.sumPorts(ip, w.listProbedPorts())
 	probedSinceChange := api.history != nil && api.history.sentAt.After(history.unverifiedSince)
 	clientHasConnected := clients.arrivals.last().Sub(history.unverifiedSince) > sampleDelay
 	apiHasAnswered := probedSinceChange && api.history.answers > 0

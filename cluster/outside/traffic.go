@@ -65,6 +65,10 @@ func (w *Watcher) sampleTraffic(now time.Time) {
 	if isAwaiting {
 		query.Limit = 0
 	}
+	ports := w.listDefaultPorts()
+	if w.settings.Load().Enabled {
+		ports = sortedUnion(ports, w.listProbedPorts())
+	}
 	byPort := map[netip.AddrPort]*portTraffic{}
 	// floating[i] is the floating IP and port whose clients arrive at query.At[i], an address and port on this machine.
 	var floating []netip.AddrPort
@@ -73,7 +77,7 @@ func (w *Watcher) sampleTraffic(now time.Time) {
 		if holder, _ := w.state.HolderOf(ip); !located || holder != w.cluster.Self {
 			continue
 		}
-		for _, port := range w.cluster.Ports() {
+		for _, port := range ports {
 			endpoint := netip.AddrPortFrom(ip, port)
 			byPort[endpoint] = cmp.Or(traffic.byPort[endpoint], &portTraffic{sampledSince: now})
 			floating, query.At = append(floating, endpoint), append(query.At, netip.AddrPortFrom(localAddr, port))
@@ -111,14 +115,6 @@ func (w *Watcher) chooseListInterval(now time.Time) time.Duration {
 		}
 	}
 	return min(time.Duration(len(w.traffic.known))*listIntervalPerConnection, clientOverrideTime/2)
-}
-
-// endSampling tells the Network that the Watcher will not list client connections for now, so that the Network unsubscribes from
-// the kernel's notifications of closed connections.
-func (w *Watcher) endSampling() {
-	if len(w.traffic.byPort) > 0 {
-		_, _ = w.network.Sample(Query{}) // An empty query cannot fail.
-	}
 }
 
 // sampleSummary summarizes the client connections that one listing of TCP connections found at one address and port of this

@@ -86,7 +86,7 @@ func (k *queryRecordingKernel) Sample(query Query) (Sample, error) {
 
 func TestSamplesFollowAReload(t *testing.T) {
 	kernel, now := &queryRecordingKernel{}, time.Now()
-	w := newKernelWatcher(&kernel.fakeKernel, Options{}, floatingIP, "lb1")
+	w := newKernelWatcher(&kernel.fakeKernel, Options{Settings: Settings{Enabled: true}}, floatingIP, "lb1")
 	w.network, w.cluster.Report = kernel, func(*fsm.Outside) {}
 	w.sampleTraffic(now)
 	w.cluster.Ports = func() []uint16 { return []uint16{8443} }
@@ -95,6 +95,7 @@ func TestSamplesFollowAReload(t *testing.T) {
 		t.Error("an old connection at a new port counts as a new client")
 	}
 	w.SetSettings(Settings{Enabled: false})
+	w.traffic.sampledAt = time.Time{} // The next sample is due.
 	w.runRound(t.Context())
 	if len(kernel.last.At) > 0 {
 		t.Error("with `outside: false`, the network still expects samples")
@@ -123,7 +124,7 @@ func TestUnreachableHolderListsFewConnections(t *testing.T) {
 	for id := range 100_000 {
 		kernel.clients = append(kernel.clients, Client{ID: uint64(id), At: endpoint, Idle: time.Hour})
 	}
-	w := newKernelWatcher(&kernel.fakeKernel, Options{}, floatingIP, "lb1")
+	w := newKernelWatcher(&kernel.fakeKernel, Options{Settings: Settings{Enabled: true}}, floatingIP, "lb1")
 	w.network = kernel
 	now := time.Now()
 	w.clientWatches[floatingIP] = &clientWatch{ports: []uint16{443}, startedAt: now.Add(-time.Minute), result: fsm.VisitsNone}

@@ -161,7 +161,7 @@ func ConcernsOthers(before, after *fsm.Outside) bool {
 		return true
 	}
 	return before.Suspicion != after.Suspicion || !slices.Equal(before.Closed, after.Closed) ||
-		!slices.Equal(listDownProbes(before), listDownProbes(after))
+		!slices.Equal(before.Ports, after.Ports) || !slices.Equal(listDownProbes(before), listDownProbes(after))
 }
 
 // listDownProbes returns the probes that a member's report lists as getting no answer. report may be nil.

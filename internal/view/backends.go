@@ -70,6 +70,10 @@ func (s Status) clientErrorsFinding(v placement.Verdict, m Member) Finding {
 	case v.Stopped:
 		return newFinding("no backend", "HAProxy finds no backend for any request on {subject}").
 			Advise("correct the use_backend rules and their maps in haproxy.cfg there")
+	case len(ports) > 0 && isBusy(m.Report, ports[0]): // buoy.yaml does not list this port.
+		return newFinding("ports closed", "HAProxy does not listen at %s on {subject}", fsm.ListBackends(ports)).
+			Advise("correct the bind lines in haproxy.cfg there. " +
+				"If the port is retired, remove its bind on each balancer")
 	case len(ports) > 0:
 		return newFinding("ports closed", "HAProxy does not listen at %s on {subject}", fsm.ListBackends(ports)).
 			Advise("correct the bind lines in haproxy.cfg there. If the port is retired, correct ports in buoy.yaml on each balancer: %s", remedy.Setup)
@@ -79,6 +83,11 @@ func (s Status) clientErrorsFinding(v placement.Verdict, m Member) Finding {
 		return newFinding("requests fail", "all requests for %s fail on {subject}", fsm.ListBackends(failing)).WithAdvice(adviceReadLog)
 	}
 	return newFinding("errors", "requests to {subject} get errors instead of the usual responses").WithAdvice(adviceReadLog)
+}
+
+// isBusy reports whether the port with this name is among the report's BusyPorts.
+func isBusy(report fsm.Report, name string) bool {
+	return slices.ContainsFunc(report.BusyPorts, func(port uint16) bool { return fsm.PortName(port) == name })
 }
 
 // explainAlternative returns f with the reason why ip does not move to the standby that could serve the failing requests.

@@ -82,6 +82,7 @@ provider: {digitalocean: }
 	annotated := load(t, "buoy.yaml")
 	annotated.Warnings, short.Warnings = nil, nil // they say on which line
 	annotated.Source, short.Source = "", ""
+	short.Checks[0].HAProxy.FindsMonitor = false // No key expresses that, so a comment says it.
 	if !reflect.DeepEqual(annotated, short) {
 		t.Errorf("got  %+v\nwant %+v", annotated, short)
 	}

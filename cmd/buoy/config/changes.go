@@ -92,7 +92,7 @@ func (c *Config) listSettings() []setting {
 		{"preempt_delay", c.PreemptDelay, appliesLive},
 		{"restart_grace", c.RestartGrace, appliesLive},
 		{"remove_after", c.RemoveAfter, appliesLive},
-		{"ports", c.Ports, appliesLive},
+		{"ports", []any{c.Ports, c.FindsPorts}, appliesLive},
 		{"outside", c.Outside, appliesLive},
 		{"pair", c.Pair, appliesLive},
 		{"bridge.move_after", c.Bridge.MoveAfter, appliesLive},

@@ -3,7 +3,9 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"net"
+	"net/url"
 	"path"
 	"regexp"
 	"slices"
@@ -84,8 +86,9 @@ func (s *section) readChecks(witness bool) []Check {
 	case !given:
 		standard := s.newSection("checks[0]", nil, s.findKeyPosition("checks"))
 		standard.entries["haproxy"] = entry{key: standard.start}
-		s.addWarning(standard.start, noMonitorRemedy, noMonitorWarning, "checks, by default")
-		return []Check{standard.readCheck()}
+		check := standard.readCheck()
+		check.HAProxy.FindsMonitor = true
+		return []Check{check}
 	case len(nodes) > MaxChecks:
 		s.addProblem(s.findKeyPosition("checks"), "checks: found %d; allowed: at most %d", len(nodes), MaxChecks)
 		return nil
@@ -109,6 +112,11 @@ func (s *section) readChecks(witness bool) []Check {
 		checks = append(checks, check)
 	}
 	return checks
+}
+
+// FindsMonitor reports whether c has the default check, which takes its monitor URL from haproxy.cfg.
+func (c *Config) FindsMonitor() bool {
+	return len(c.Checks) == 1 && c.Checks[0].HAProxy != nil && c.Checks[0].HAProxy.FindsMonitor
 }
 
 // readCheck reads one element of the list of checks.
@@ -141,11 +149,24 @@ func readHAProxyCheck(item *section, c *Check) {
 		SoftWeight: s.readSoftWeight(),
 	}
 	h.Request = s.readRequest(h.Monitor)
-	h.MonitorOptional = s.readBool("monitor_optional", false)
-	if h.MonitorOptional && !strings.HasPrefix(h.Monitor, "http") {
-		s.addWarning(s.findKeyPosition("monitor_optional"), "", "%s: has no effect without a URL as monitor", s.qualifyKey("monitor_optional"))
-	}
+	h.MonitorOptional = s.readMonitorOptional(h.Monitor)
 	c.HAProxy = h
+}
+
+// readMonitorOptional reads monitor_optional, whose default depends on the monitor URL.
+func (s *section) readMonitorOptional(monitor string) healthcheck.Tolerance {
+	const key = "monitor_optional"
+	isOptional := s.readBool(key, false)
+	if isOptional && !strings.HasPrefix(monitor, "http") {
+		s.addWarning(s.findKeyPosition(key), "", "%s: has no effect without a URL as monitor", s.qualifyKey(key))
+	}
+	switch u, err := url.Parse(monitor); {
+	case isOptional:
+		return healthcheck.TolerateAll
+	case !s.hasValue(key) && err == nil && u.Path == MonitorPath:
+		return healthcheck.TolerateUnknownPath
+	}
+	return healthcheck.TolerateNothing
 }
 
 // readSoftWeight reads soft_weight, by which the priority drops while HAProxy has no usable backend.

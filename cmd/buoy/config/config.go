@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -47,6 +48,7 @@ type Config struct {
 	RestartGrace    time.Duration // 0..1 min
 	RemoveAfter     time.Duration // 10 min..30 days; 0 means never
 	Ports           []uint16      // the ports that clients connect to, without duplicates
+	FindsPorts      bool          // the file lists none, so the daemon adds those of haproxy.cfg that clients use
 	Outside         bool          // whether buoy probes that clients reach the balancers
 	Pair            bool          // whether two balancers give the only vote to the balancer without the address
 	Bridge          Bridge
@@ -149,9 +151,15 @@ type HAProxyCheck struct {
 	Request    Request // how Monitor is requested
 	SoftWeight int     // -253..0; applies while no backend is usable; 0 only warns
 
-	// MonitorOptional makes an answer of Monitor other than 200 or 503 a mere warning, as long as HAProxy serves.
-	MonitorOptional bool
+	// MonitorOptional says which answers of Monitor are a mere warning, as long as HAProxy serves.
+	MonitorOptional healthcheck.Tolerance
+	// FindsMonitor is set in the default check, which takes its monitor URL from haproxy.cfg.
+	FindsMonitor bool
 }
+
+// MonitorPath is the path of the monitor-uri that is meant for buoy, and that setup adds. Any other monitor-uri may
+// answer 503 for a reason that is not a fault of the balancer.
+const MonitorPath = "/buoy-health"
 
 // HTTPCheck requires one of the given statuses from the URL.
 type HTTPCheck struct {

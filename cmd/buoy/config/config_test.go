@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -14,7 +15,6 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cluster/election"
-	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -56,6 +56,7 @@ func TestMinimalConfigurationGetsTheDefaults(t *testing.T) {
 		Preempt:    true,
 
 		RestartGrace: 10 * time.Second,
+		FindsPorts:   true,
 		Outside:      true,
 		Bridge:       Bridge{ClientAddress: ClientAddressKept, MoveAfter: 5 * time.Second},
 		Timing:       Timing{900 * time.Millisecond, 900 * time.Millisecond, 450 * time.Millisecond},
@@ -67,20 +68,13 @@ func TestMinimalConfigurationGetsTheDefaults(t *testing.T) {
 		}},
 		Checks: []Check{{
 			Name: "haproxy", Interval: 200 * time.Millisecond, StandbyInterval: 500 * time.Millisecond, Timeout: 250 * time.Millisecond, Rise: 2, Fall: 2,
-			HAProxy: &HAProxyCheck{Socket: "/run/haproxy/admin.sock", SoftWeight: -20},
+			HAProxy: &HAProxyCheck{Socket: "/run/haproxy/admin.sock", SoftWeight: -20, FindsMonitor: true},
 		}},
 		Hooks: Hooks{Timeout: 30 * time.Second},
 		Log:   Log{Level: "info", Format: "text"},
 	}
 	got := mustParse(t, minimal)
-	if len(got.Warnings) != 1 {
-		t.Fatalf("warnings %q", got.Warnings)
-	}
-	fact, todo := remedy.Split(got.Warnings[0])
-	if fact != "buoy.yaml:1:1: "+fmt.Sprintf(noMonitorWarning, "checks, by default") || todo != noMonitorRemedy {
-		t.Errorf("warning %q, remedy %q", fact, todo)
-	}
-	if got.Warnings, got.Source = nil, ""; !reflect.DeepEqual(got, want) {
+	if got.Source = ""; !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }
@@ -88,6 +82,7 @@ func TestMinimalConfigurationGetsTheDefaults(t *testing.T) {
 // TestValues checks one value for each line of YAML that is added to the minimal configuration.
 func TestValues(t *testing.T) {
 	check := func(c *Config) Check { return c.Checks[0] }
+	tolerance := func(c *Config) any { return check(c).HAProxy.MonitorOptional }
 	for _, test := range []struct {
 		yaml string
 		got  func(*Config) any
@@ -130,8 +125,16 @@ func TestValues(t *testing.T) {
 		}},
 		{"checks: [{http: {url: 'http://127.0.0.1/', soft_status: [503]}}]", func(c *Config) any { return check(c).HTTP.SoftWeight }, -20},
 		{"checks: [{haproxy: {monitor: 'https://127.0.0.1/up', server_name: a.example, insecure: true}}]", func(c *Config) any { return check(c).HAProxy.Request }, Request{ServerName: "a.example", Insecure: true}},
-		{"checks: [{haproxy: {monitor: 'http://127.0.0.1/up', monitor_optional: true}}]", func(c *Config) any { return check(c).HAProxy.MonitorOptional }, true},
-		{"checks: [{haproxy: {monitor: 'http://127.0.0.1/up'}}]", func(c *Config) any { return check(c).HAProxy.MonitorOptional }, false},
+		{"checks: [{haproxy: {monitor: 'http://127.0.0.1/up', monitor_optional: true}}]",
+			tolerance, healthcheck.TolerateAll},
+		{"checks: [{haproxy: {monitor: 'http://127.0.0.1/up'}}]", tolerance, healthcheck.TolerateNothing},
+		{"checks: [{haproxy: {monitor: 'http://127.0.0.1/buoy-health'}}]", tolerance, healthcheck.TolerateUnknownPath},
+		{"checks: [{haproxy: {monitor: 'http://127.0.0.1/app/buoy-health'}}]", tolerance, healthcheck.TolerateNothing},
+		{"checks: [{haproxy: {monitor: 'http://127.0.0.1/buoy-health', monitor_optional: false}}]",
+			tolerance, healthcheck.TolerateNothing},
+		{"checks: [{haproxy: {}}]", func(c *Config) any { return c.FindsMonitor() }, false},
+		{"ports: []", func(c *Config) any { return c.FindsPorts && c.FindsMonitor() }, true},
+		{"ports: [80]", func(c *Config) any { return c.FindsPorts }, false},
 		{"checks: [{haproxy: {monitor: 'tcp://[::1]:3306'}}]", func(c *Config) any { return fmt.Sprintln(check(c).HAProxy.Monitor, c.Ports) }, "tcp://[::1]:3306 [3306]\n"},
 		{"checks: [{tcp: {address: 'localhost:80'}}]", func(c *Config) any { return check(c).TCP }, &TCPCheck{"localhost:80"}},
 		{"checks: [{process: {name: haproxy}}]", func(c *Config) any { return check(c).Fall }, 1},
@@ -298,7 +301,7 @@ func TestWarnings(t *testing.T) {
 // of another kind, does not.
 func TestMonitorIsAskedFor(t *testing.T) {
 	for yaml, where := range map[string]string{
-		"":                      "buoy.yaml:1:1: checks, by default: ",
+		"":                      "",
 		"checks: [{haproxy: }]": "buoy.yaml:5:11: checks[0]: ",
 		"checks: [{name: a, haproxy: {monitor: ''}}]":                          "buoy.yaml:5:20: checks[0]: ",
 		"checks: [{haproxy: {monitor: 'http://127.0.0.1/h'}, timeout: 100ms}]": "",

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"errors"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"reflect"
 	"slices"
 	"strings"
@@ -94,13 +95,14 @@ func (c *Config) changesPorts(u Update) bool {
 func (c *Config) findChangedCheckKeys(u Update) (values mapping) {
 	old := *c.Checks[u.Check].HAProxy
 	updated := u.applyTo(old)
+	isOptional := func(h HAProxyCheck) bool { return h.MonitorOptional == healthcheck.TolerateAll }
 	for _, key := range []struct {
 		name       string
 		old, value any
 	}{
 		{"socket", old.Socket, updated.Socket},
 		{"monitor", old.Monitor, updated.Monitor},
-		{"monitor_optional", old.MonitorOptional, updated.MonitorOptional},
+		{"monitor_optional", isOptional(old), isOptional(updated)},
 		{"insecure", old.Request.Insecure, updated.Request.Insecure},
 	} {
 		if key.value != key.old {
@@ -113,8 +115,12 @@ func (c *Config) findChangedCheckKeys(u Update) (values mapping) {
 // applyTo returns h with the values of u.
 func (u Update) applyTo(h HAProxyCheck) HAProxyCheck {
 	h.Socket = cmp.Or(u.Socket, h.Socket)
+	h.FindsMonitor = h.FindsMonitor && u.Socket == "" && u.Monitor == ""
 	if u.Monitor != "" {
-		h.Monitor, h.MonitorOptional, h.Request.Insecure = u.Monitor, u.MonitorOptional, u.Insecure
+		h.Monitor, h.MonitorOptional, h.Request.Insecure = u.Monitor, healthcheck.TolerateNothing, u.Insecure
+		if u.MonitorOptional {
+			h.MonitorOptional = healthcheck.TolerateAll
+		}
 	}
 	return h
 }
@@ -125,7 +131,7 @@ func (c *Config) differsOnlyBy(u Update, edited Config) bool {
 	want.Source, want.Warnings = edited.Source, edited.Warnings
 	want.Checks = slices.Clone(c.Checks)
 	want.Checks[u.Check].HAProxy = new(u.applyTo(*c.Checks[u.Check].HAProxy))
-	want.Ports = edited.Ports
+	want.Ports, want.FindsPorts = edited.Ports, edited.FindsPorts
 	return (len(u.Ports) == 0 || hasSamePorts(edited.Ports, u.Ports)) && reflect.DeepEqual(want, edited)
 }
 

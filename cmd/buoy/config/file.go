@@ -71,6 +71,7 @@ func (s *section) readConfig() *Config {
 	c.Checks = s.readChecks(c.Node.Role == RoleWitness)
 	c.RestartGrace = s.readRestartGrace(c)
 	c.Ports = s.readPorts(c.Checks)
+	c.FindsPorts = !s.hasValue("ports")
 	c.Bridge = s.readBridge()
 	c.Hooks = s.readHooks()
 	c.Alerts = s.readAlerts()

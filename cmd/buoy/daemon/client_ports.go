@@ -16,16 +16,22 @@ type portTracker struct {
 	wasHolder bool // at the last update
 }
 
+// portSource is what haproxy.cfg says about the ports. hostcheck.Installation implements it.
+type portSource interface {
+	ListClientPorts() (ranges [][2]uint16, known bool)
+	ListDefaultPorts() []uint16
+}
+
 // update returns the ports of the HAProxy with this process ID, or nil if they are not known. A process can gain ports, when a frontend
 // is enabled again, but never loses any: a frontend is disabled only for a while, and a change of haproxy.cfg has no effect until the
 // next reload.
-func (t *portTracker) update(process int, read func() (ranges [][2]uint16, known bool), isHolder bool) *fsm.ClientPorts {
+func (t *portTracker) update(process int, file portSource, isHolder bool) *fsm.ClientPorts {
 	hasHeld := isHolder || t.wasHolder // The address may have left just after a reload.
 	t.wasHolder = isHolder
-	ranges, known := read()
+	ranges, known := file.ListClientPorts()
 	losesPort := slices.ContainsFunc(t.ports.Served, func(r [2]uint16) bool { return !slices.Contains(ranges, r) })
 	if known && len(ranges) <= maxPortRanges && (process != t.process || !losesPort) {
-		t.process, t.ports.Served = process, ranges
+		t.process, t.ports.Served, t.ports.Default = process, ranges, file.ListDefaultPorts()
 	}
 	if process == 0 || process != t.process {
 		return nil

@@ -24,6 +24,6 @@ func (p *parts) askOwnBalancer(ctx context.Context) (unanswered int) {
 	if p.comparer == nil || len(p.cfg.FloatingIPs) == 0 {
 		return 0
 	}
-	ports, _ := p.node.Ports()
-	return p.comparer.CountUnanswered(ctx, p.cfg.FloatingIPs[0], ports)
+	// Only the ports of buoy.yaml get requests, because a server behind another port may ban the sender.
+	return p.comparer.CountUnanswered(ctx, p.cfg.FloatingIPs[0], p.current.Load().Ports)
 }

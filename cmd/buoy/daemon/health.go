@@ -5,26 +5,34 @@ import (
 	"context"
 	"time"
 
-	"github.com/buoy-lb/buoy/cluster"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
-// healthRefreshInterval is how often the output of the checks is updated while their states do not change.
-const healthRefreshInterval = time.Second
+const (
+	// healthRefreshInterval is how often the output of the checks is updated while their states do not change.
+	healthRefreshInterval = time.Second
+	// firstReadingTimeout limits the wait for haproxy.cfg, which may be on a dead disk.
+	firstReadingTimeout = time.Second
+)
 
 // reportHealth reports every change of a check to the node until ctx ends. Before it reports a new fault, it waits for
-// the bridge to serve the clients. It signals on reloaded when HAProxy has a new process.
-func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, br *bridgeState, reloaded chan<- struct{}) {
+// the bridge to serve the clients. It signals on haproxyReloaded when HAProxy has a new process.
+func (p *parts) reportHealth(ctx context.Context) {
+	m, n, br := p.monitor, p.node, &p.bridge
 	var b restartTracker
 	var lastProcess int
 	for {
 		statuses := m.Statuses()
 		if process, _ := findHAProxyState(statuses); process != 0 && process != lastProcess {
+			wakeup.Send(p.haproxyReloaded)
+			if lastProcess == 0 {
+				p.awaitDefaultPorts(ctx)
+				statuses = m.Statuses()
+			}
 			lastProcess = process
-			wakeup.Send(reloaded)
 		}
 		checks, detect := convertChecks(statuses)
 		hadFailed := b.failed
@@ -48,11 +56,25 @@ func reportHealth(ctx context.Context, m *healthcheck.Monitor, n *cluster.Node, 
 	}
 }
 
+// awaitDefaultPorts waits for the first reading of haproxy.cfg, if the ports come from there. A preferred balancer that
+// lacks a port would otherwise take the address back before it has reported that.
+func (p *parts) awaitDefaultPorts(ctx context.Context) {
+	if !p.current.Load().FindsPorts {
+		return
+	}
+	select {
+	case <-p.haproxyRead:
+	case <-ctx.Done():
+	case <-time.After(firstReadingTimeout):
+	}
+}
+
 // currentSite returns the backends, ports and host that clients use, which the checks of HAProxy need.
 func (p *parts) currentSite() healthcheck.Site {
 	ports, host := p.node.Ports()
+	monitor := p.defaultMonitor.current()
 	return healthcheck.Site{
-		Demand: p.node.Demand(), Ports: ports, Host: host, IsStandby: p.node.IsStandby(),
+		Demand: p.node.Demand(), Ports: ports, Host: host, IsStandby: p.node.IsStandby(), Monitor: monitor,
 		Ask: p.askOwnBalancer, Certificate: p.certificates.refreshState, ExpiredCertificates: p.certificates.countExpired,
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
-	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/fsm"
@@ -22,8 +21,6 @@ const (
 	installationInterval = 20 * time.Second
 	// installationConfirmDelay is longer than a reload of HAProxy, and than the bridge needs to connect to a new daemon.
 	installationConfirmDelay = 3 * time.Second
-	// maxHAProxyFileSize limits the memory and the time that the daemon spends on haproxy.cfg. The doctor reads larger files.
-	maxHAProxyFileSize = 1 << 20
 )
 
 // installationWatcher finds out whether this balancer is still as `buoy setup` has left it. It is not safe for concurrent
@@ -36,6 +33,8 @@ type installationWatcher struct {
 	// leaderUnreached gets a signal when the leader could not be asked, so that its port is tested at once.
 	leaderUnreached chan<- struct{}
 	reportPorts     func(*fsm.ClientPorts)
+	monitor         *monitorTracker
+	hasRead         func() // is called after each attempt to read haproxy.cfg
 
 	ports      portTracker
 	localAddrs []netip.Addr // the local address of each floating IP; nil until the metadata service has answered
@@ -56,7 +55,7 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	}
 	own, isMember := status.Own()
 	found := hostcheck.FindForgottenKeepalived("", cfg.Node.ID, status)
-	if !isMember || cfg.Node.Role == config.RoleWitness {
+	if cfg.Node.Role == config.RoleWitness {
 		return found
 	}
 	if w.localAddrs == nil {
@@ -66,11 +65,18 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	}
 	process, cause := findHAProxyState(w.checks())
 	in := hostcheck.Installation{
-		Config: cfg, LocalAddrs: w.localAddrs, HAProxy: readHAProxy(process), Cause: cause,
+		Config: cfg, LocalAddrs: w.localAddrs, HAProxy: hostcheck.ReadHAProxy(process), Cause: cause,
 		Balancers: hostcheck.Balancers(status), BridgeInUse: status.BridgeInUse(),
 	}
 	if process != 0 { // When HAProxy has died, the failover needs the ports that it had.
-		w.reportPorts(w.ports.update(process, in.ListClientPorts, status.Holds(own)))
+		w.reportPorts(w.ports.update(process, in, status.Holds(own)))
+		if cfg.FindsMonitor() {
+			w.monitor.update(ctx, process, in)
+		}
+		w.hasRead()
+	}
+	if !isMember {
+		return found
 	}
 	found = slices.Concat(found, w.trackLocalAddrs(cfg), in.CompareWithCheck())
 	if plan, known := in.PlanBridge(); known {
@@ -99,15 +105,6 @@ func (w *installationWatcher) trackLocalAddrs(cfg *config.Config) (found []view.
 		}
 	}
 	return found
-}
-
-// readHAProxy returns the HAProxy with this process ID, or nil if its configuration is unreadable or too large.
-func readHAProxy(process int) *haproxycfg.Running {
-	haproxy, err := haproxycfg.FindByPID(process)
-	if err != nil || haproxy.Size() > maxHAProxyFileSize {
-		return nil
-	}
-	return haproxy
 }
 
 // findHAProxyState returns the ID of HAProxy's process, and why its check fails or warns, as far as the checks know.

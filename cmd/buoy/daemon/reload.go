@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 	"os"
 	"os/signal"
 	"strings"
@@ -148,6 +149,7 @@ func (p *parts) reloadConfig() (changed []string, err error) {
 	// Overwrite the configuration in place, so that Run uses the new values when it starts the parts again.
 	*p.cfg = *next
 	p.current.Store(next)
+	wakeup.Send(p.haproxyReloaded) // The file may now leave out a key whose default comes from haproxy.cfg.
 	if p.comparer != nil {
 		p.comparer.ConfigChanged()
 	}

@@ -34,6 +34,8 @@ type checkResults struct {
 	process   int    // the process ID of the HAProxy that the checks query, perhaps in its own container; 0 if it does not answer
 	cause     string // why a check of HAProxy does not pass; "" if all pass
 	failsHard bool   // the cause makes this node ineligible
+	// monitor is the monitor URL of the default check.
+	monitor healthcheck.FoundMonitor
 }
 
 // examineHealthChecks returns a finding for each health check. If a change in haproxy.cfg explains why the check of
@@ -47,6 +49,9 @@ func (d *doctor) examineHealthChecks() []Finding {
 			found[i].Repair = ""
 		}
 	}
+	if monitor := d.healthResults().monitor; monitor.Process != 0 {
+		found = append(found, describeDefaultMonitor(found[0].Check, monitor))
+	}
 	return found
 }
 
@@ -57,9 +62,12 @@ func (d *doctor) runChecks() checkResults {
 	checks := d.Config.Checks
 	all := checkResults{found: make([]Finding, len(checks))}
 	results := make([]healthcheck.Result, len(checks))
+	if d.Config.FindsMonitor() {
+		all.monitor = d.findDefaultMonitor(ctx, checks[0].HAProxy)
+	}
 	var wg sync.WaitGroup
 	for i, c := range checks {
-		wg.Go(func() { all.found[i], results[i] = d.runCheck(ctx, c) })
+		wg.Go(func() { all.found[i], results[i] = d.runCheck(ctx, c, healthcheck.Site{Monitor: all.monitor}) })
 	}
 	wg.Wait()
 	for i, r := range results {
@@ -73,14 +81,14 @@ func (d *doctor) runChecks() checkResults {
 }
 
 // runCheck runs the health check c once, and returns its finding and its raw result.
-func (d *doctor) runCheck(ctx context.Context, c config.Check) (Finding, healthcheck.Result) {
+func (d *doctor) runCheck(ctx context.Context, c config.Check, site healthcheck.Site) (Finding, healthcheck.Result) {
 	name := "check " + c.Name
 	if c.Command != nil {
 		if err := program.Inspect(c.Command.Command); err != nil {
 			return newProblemFromError(name, err, ""), healthcheck.Result{}
 		}
 	}
-	checker := wiring.Checker(c, func() healthcheck.Site { return healthcheck.Site{} })
+	checker := wiring.Checker(c, func() healthcheck.Site { return site })
 	if closer, ok := checker.(io.Closer); ok {
 		defer closer.Close()
 	}

@@ -25,7 +25,10 @@ import (
 // calls this examination "arrival".
 func (d *doctor) examineListeners(ctx context.Context) []Finding {
 	var found []Finding
-	if c := d.Config; len(c.Ports) == 0 && c.Node.Role != config.RoleWitness && (c.Provider.Cloud != nil || c.RestartGrace > 0) {
+	defaults := d.listDefaultPorts()
+	if c := d.Config; len(defaults) > 0 {
+		found = append(found, d.describeDefaultPorts(defaults))
+	} else if len(c.Ports) == 0 && c.Node.Role != config.RoleWitness && (c.Provider.Cloud != nil || c.RestartGrace > 0) {
 		found = append(found, newWarning("arrival", "set them in "+d.Path+", such as ports: [80, 443]",
 			"the ports on which clients connect are not known: neither ports nor the URL of a check names one"))
 	}
@@ -34,12 +37,13 @@ func (d *doctor) examineListeners(ctx context.Context) []Finding {
 			found = append(found, d.examineLocalAddr(ctx, ip)...)
 		}
 	}
-	return slices.Concat(found, d.examineAdvertisedAddr(ctx), d.examineSitePorts())
+	return slices.Concat(found, d.examineAdvertisedAddr(ctx), d.examineSitePorts(len(defaults) > 0))
 }
 
 // examineSitePorts warns if the ports in buoy.yaml differ from those at which HAProxy serves clients. By default these ports come
 // from the URLs of the health checks. A frontend with only a monitor-uri may answer there, even while the site is down.
-func (d *doctor) examineSitePorts() []Finding {
+// findsPorts says that the daemon adds the ports that clients use.
+func (d *doctor) examineSitePorts(findsPorts bool) []Finding {
 	in, ports := d.installation(), d.Config.Ports
 	if in.err != nil || len(ports) == 0 || len(in.CompareWithCheck()) > 0 {
 		return nil // examineBridge or examineHAProxyConfig says why.
@@ -58,6 +62,8 @@ func (d *doctor) examineSitePorts() []Finding {
 	unnamed := slices.DeleteFunc(served, isNamed)
 	var harm string
 	switch {
+	case findsPorts && len(unbound) == 0:
+		return nil
 	case !slices.ContainsFunc(plan.Ports, isNamed) && !slices.ContainsFunc(plan.OmittedPorts, isNamed):
 		harm = "it would not notice that the site is down"
 	case len(unbound) > 0:

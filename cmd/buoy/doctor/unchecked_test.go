@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"net/netip"
 	"os"
 	"regexp"
@@ -40,7 +41,7 @@ func TestNoteOnUncheckedHAProxyHasAWorkingCheck(t *testing.T) {
 		t.Fatalf("%v: %s", err, found[0].Found)
 	}
 	d.Config.Checks = c.Checks
-	if _, r := d.runCheck(t.Context(), c.Checks[0]); r.Process == 0 {
+	if _, r := d.runCheck(t.Context(), c.Checks[0], healthcheck.Site{}); r.Process == 0 {
 		t.Errorf("the check does not find HAProxy: %+v", r)
 	}
 	if found := d.examineUncheckedHAProxy(t.Context()); found != nil {

@@ -14,7 +14,7 @@ import (
 type Plan struct {
 	Socket       string   // the stats socket
 	Monitor      string   // the monitor URL, or tcp://host:port
-	MonitorAdded bool     // whether Monitor has the path that buoy adds, MonitorPath
+	MonitorAdded bool     // whether Monitor has the path that buoy adds, config.MonitorPath
 	Insecure     bool     // whether Monitor uses TLS with a certificate that is for another name
 	Ports        []uint16 // where clients connect, at most 16; none if HAProxy serves no clients
 	OmittedPorts []uint16 // where clients connect too, but Ports has no room

@@ -3,6 +3,7 @@ package hostcheck
 import (
 	"cmp"
 	"fmt"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"net/netip"
 	"net/url"
 	"os"
@@ -150,7 +151,8 @@ func (in Installation) CompareWithCheck() []view.Finding {
 		lost = append(lost, "stats socket "+check.Socket)
 	}
 	// Without its monitor-uri, HAProxy passes the check to the site, which may answer 200 to any path.
-	if (check.MonitorOptional || monitor.Path == haproxycfg.MonitorPath) && monitor.Path != "" && !in.HAProxy.Mentions(monitor.Path) {
+	isForBuoy := check.MonitorOptional == healthcheck.TolerateAll || monitor.Path == config.MonitorPath
+	if isForBuoy && monitor.Path != "" && !in.HAProxy.Mentions(monitor.Path) {
 		lost = append(lost, "monitor-uri "+monitor.Path)
 	}
 	if len(lost) == 0 {

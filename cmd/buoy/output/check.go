@@ -2,7 +2,11 @@ package output
 
 import (
 	"fmt"
+	"github.com/buoy-lb/buoy/healthcheck"
+	"github.com/buoy-lb/buoy/internal/redact"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
@@ -22,8 +26,8 @@ func Configuration(w io.Writer, path string, c *config.Config) {
 	printRow("node", "%s of cluster %s, %s, at %s", c.Node.ID, c.Cluster, c.Node.Role, c.Node.Advertise)
 	if c.Node.Role == config.RoleBalancer {
 		printRow("addresses", "%v, provider %s, verified every %v", c.FloatingIPs, c.Provider.Kind, c.Provider.VerifyInterval)
-		if len(c.Ports) > 0 {
-			printRow("ports", "%v, where clients connect", c.Ports)
+		if ports := describePorts(c); ports != "" {
+			printRow("ports", "%s", ports)
 		}
 		printRow("priority", "%d, %s", c.Priority, describePreemption(c))
 	}
@@ -37,6 +41,9 @@ func Configuration(w io.Writer, path string, c *config.Config) {
 	for _, check := range c.Checks {
 		printRow("check", "%s: every %v; detects a hang or a refusal within %v",
 			check.Name, check.Interval, maxDetectionTime(check))
+		if monitor := describeMonitor(check.HAProxy); monitor != "" {
+			printRow("monitor", "%s", monitor)
+		}
 	}
 	for _, hook := range notify.Programs(c.Hooks).List() {
 		printRow("hook", "%s: %s, %v at most", hook.Key, hook.DescribeCommand(), c.Hooks.Timeout)
@@ -47,6 +54,38 @@ func Configuration(w io.Writer, path string, c *config.Config) {
 	for _, warning := range c.Warnings {
 		printRow("warning", "%s", warning)
 	}
+}
+
+// describePorts returns the ports that the daemon watches, or "" if there are none.
+func describePorts(c *config.Config) string {
+	const found = "those of haproxy.cfg that have had clients in the last minute"
+	checksHAProxy := slices.ContainsFunc(c.Checks, func(check config.Check) bool { return check.HAProxy != nil })
+	switch finds := c.FindsPorts && checksHAProxy; {
+	case finds && len(c.Ports) > 0:
+		return fmt.Sprintf("%v, and %s", c.Ports, found)
+	case finds:
+		return found
+	case len(c.Ports) > 0:
+		return fmt.Sprintf("%v, where clients connect", c.Ports)
+	}
+	return ""
+}
+
+// describeMonitor returns the monitor URL of a check, and which of its answers only warn. It returns "" without a URL.
+func describeMonitor(check *config.HAProxyCheck) string {
+	switch {
+	case check == nil:
+		return ""
+	case check.FindsMonitor:
+		return "a monitor-uri " + config.MonitorPath + ` of haproxy.cfg, if it has one; "buoy doctor" shows the URL`
+	case !strings.HasPrefix(check.Monitor, "http"):
+		return check.Monitor
+	case check.MonitorOptional == healthcheck.TolerateAll:
+		return redact.URL(check.Monitor) + "; any answer other than 200 and 503 only warns"
+	case check.MonitorOptional == healthcheck.TolerateUnknownPath:
+		return redact.URL(check.Monitor) + "; an answer of 3xx or 4xx only warns"
+	}
+	return redact.URL(check.Monitor)
 }
 
 // describeWorstCase returns how long it takes to replace a holder whose machine is lost.

@@ -37,6 +37,9 @@ func Checker(c config.Check, site func() healthcheck.Site) healthcheck.Checker {
 		h := healthcheck.NewHAProxy(c.HAProxy.Socket, c.HAProxy.Monitor, c.HAProxy.SoftWeight)
 		h.MonitorOptions = healthcheck.RequestOptions(c.HAProxy.Request)
 		h.MonitorOptional = c.HAProxy.MonitorOptional
+		if c.HAProxy.FindsMonitor && site != nil { // The values are those that setup writes for such a URL.
+			h.FindsMonitor, h.MonitorOptional, h.MonitorOptions.Insecure = true, healthcheck.TolerateAll, true
+		}
 		h.Site = site
 		h.LifeOnly = site == nil
 		return h

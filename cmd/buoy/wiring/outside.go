@@ -51,7 +51,9 @@ func findPublicAddressReader(p config.Provider) func(context.Context) (netip.Add
 
 // OutsideSettings returns the part of Outside's options that a reload can change.
 func OutsideSettings(c *config.Config) outside.Settings {
-	return outside.Settings{Enabled: c.Outside, HookRuns: len(c.Hooks.OnMaster) > 0 || len(c.Hooks.Notify) > 0}
+	return outside.Settings{
+		Enabled: c.Outside, HookRuns: len(c.Hooks.OnMaster) > 0 || len(c.Hooks.Notify) > 0, FindsPorts: c.FindsPorts,
+	}
 }
 
 // locator finds the addresses of this balancer that the probes from outside need. It is not safe for concurrent use.
