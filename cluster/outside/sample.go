@@ -98,6 +98,7 @@ func (l *Linux) Sample(query Query) (Sample, error) {
 		return i < 0 || add(conn, endpoints[i])
 	}
 	err := l.sockets.Connections(endpoints, addIfWanted)
+	listed := len(sample.Clients)
 	l.readCloseEvents(func(conn network.Connection) {
 		// Add closed connections only if the listing of open connections was not cut off at its limit. Otherwise an old
 		// connection that had never been listed would look like a new client when it closes. A socket without a remote port was a
@@ -106,6 +107,9 @@ func (l *Linux) Sample(query Query) (Sample, error) {
 			addIfWanted(conn)
 		}
 	})
+	for i := listed; i < len(sample.Clients); i++ {
+		sample.Clients[i].IsCloseEvent = true
+	}
 	switch {
 	case err != nil || !sample.IsComplete:
 		return sample, err

@@ -136,7 +136,7 @@ func (t *trafficHistory) addSample(sample Sample, now time.Time) map[netip.AddrP
 	// kernel lists connections in a stable order, so only those before the last familiar connection can count as new.
 	end := len(sample.Clients)
 	for i, client := range sample.Clients {
-		if !t.isComplete && t.known[client.ID] {
+		if !t.isComplete && t.known[client.ID] && !client.IsCloseEvent {
 			end = i
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode"
 
 	"github.com/buoy-lb/buoy/fsm"
 )
@@ -38,7 +39,7 @@ func TestWhenRegularEventsHaveStopped(t *testing.T) {
 
 func TestWhichConnectionsAreNew(t *testing.T) {
 	// Each string is one listing of TCP connections, and each letter in it a connection. A trailing … means that the listing was
-	// truncated.
+	// truncated. A capital letter is the notification that this connection was closed.
 	for _, tt := range []struct {
 		before, after string
 		want          bool
@@ -48,6 +49,8 @@ func TestWhichConnectionsAreNew(t *testing.T) {
 		{"", "a", true},
 		{"abc…", "bcd…", false},
 		{"abc…", "bcdef", false},
+		{"abc…", "bcdefA", false},
+		{"abc", "bcDA", true},
 		{"abc…", "axb…", true},
 		{"abc…", "xyz…", true},
 	} {
@@ -57,7 +60,8 @@ func TestWhichConnectionsAreNew(t *testing.T) {
 			ids, isCut := strings.CutSuffix(text, "…")
 			sample := Sample{IsComplete: !isCut}
 			for _, id := range ids {
-				sample.Clients = append(sample.Clients, Client{ID: uint64(id)})
+				client := Client{ID: uint64(unicode.ToLower(id)), IsCloseEvent: unicode.IsUpper(id)}
+				sample.Clients = append(sample.Clients, client)
 			}
 			if counts = seen.addSample(sample, time.Now()); i == 0 && counts[netip.AddrPort{}].arrived {
 				t.Errorf("%s: the first sample has a new connection", text)
