@@ -12,16 +12,10 @@ import (
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-// hangingDaemon is a daemon whose main loop hangs for ever when a reload gives it the priority 113.
-var hangingDaemon = variant.Variant{
-	Name:  "hanging",
-	Edits: []variant.Edit{{At: "step", Before: "if l.self.member.Priority == 113 { select {} }"}},
-}
-
 // TestHistoryHungLoopOnLayer2 has no watchdog of systemd, and no restart, as under another init.
 func TestHistoryHungLoopOnLayer2(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "buoy")
-	if err := variant.Build(t.Context(), hangingDaemon, ".", program); err != nil {
+	if err := variant.Build(t.Context(), variant.HungLoop(), ".", program); err != nil {
 		t.Fatal(err)
 	}
 	s := setUpLayer2(newScene(t))

@@ -37,6 +37,16 @@ func Next() Variant {
 	}
 }
 
+// HungLoop is a daemon whose main loop hangs on request.
+func HungLoop() Variant {
+	return Variant{
+		Name:   "hung-loop",
+		Breaks: "The main loop hangs for ever.",
+		Scene:  "Give the running daemon the priority 113.",
+		Edits:  []Edit{{At: "step", Before: "if l.self.member.Priority == 113 { select {} }"}},
+	}
+}
+
 // Build compiles cmd/buoy of the module at root with v's changes to the binary out, in
 // the way of a release. The module itself is not touched.
 func Build(ctx context.Context, v Variant, root, out string) error {

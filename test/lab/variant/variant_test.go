@@ -17,7 +17,8 @@ const root = "../../.."
 func TestEveryVariantFitsTheSource(t *testing.T) {
 	testutil.SlowWithRace(t)
 	names, used := map[string]bool{}, map[string]bool{}
-	for _, v := range slices.Concat(Mutants(), ReachMutants(), WalkMutants(), []Variant{SlowRescueMutant(), SteppedClock(), Next()}) {
+	others := []Variant{SlowRescueMutant(), SteppedClock(), Next(), HungLoop()}
+	for _, v := range slices.Concat(Mutants(), ReachMutants(), WalkMutants(), others) {
 		if names[v.Name] || v.Name == "" || v.Breaks == "" || v.Scene == "" {
 			t.Errorf("incomplete, or its name is taken: %+v", v)
 		}
