@@ -140,6 +140,7 @@ func TestHistoryHolderLosesAnUncheckedServer(t *testing.T) {
 	lb1.run("systemctl reload haproxy; systemctl restart buoy")
 	lb2.run("systemctl restart buoy")
 	db.staysOn(1, 90*time.Second)
+	lb2.awaitWait(fsm.ReasonHasNotServed)
 	lb2.awaitStatus("no finding", hasNoFinding)
 
 	lb1.removeFirewallRules()

@@ -60,6 +60,7 @@ var uncheckedHistories = []history{
 		s.wantServed(2 * time.Second)
 		s.lb(1).restartDaemon(time.Second)
 		s.wantMoves(0, longerThanAnyWait)
+		s.wantWait(fsm.ReasonHasNotServed, time.Second)
 
 		s.lb(1).setBackends(false, backends...)
 		s.mustRequest(fsm.RequestTransfer, s.lb(1))
