@@ -75,7 +75,9 @@ func TestHistoryPausesWithoutTiming(t *testing.T) {
 			pause(350 * time.Millisecond)
 		time.Sleep(6130 * time.Millisecond) // After a pause, silence means nothing for a few seconds.
 	}
-	if moves := len(lb1.readMoves()) - before; moves > 0 && !hostHasStalled.Load() {
+	moves := len(lb1.readMoves()) - before
+	t.Logf("%d moves", moves)
+	if moves > 1 || (moves == 1 && !hostHasStalled.Load()) { // A stall of this host can prolong a pause.
 		t.Errorf("the pauses have caused %d moves:\n%s", moves, lb1.run("buoy history"))
 	}
 	lb1.run("buoy check | grep 'heartbeat 900ms, election 900ms, lease 450ms'")
