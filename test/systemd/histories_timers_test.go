@@ -80,7 +80,9 @@ func TestHistoryPausesWithoutTiming(t *testing.T) {
 	if moves > 1 || (moves == 1 && !hostHasStalled.Load()) { // A stall of this host can prolong a pause.
 		t.Errorf("the pauses have caused %d moves:\n%s", moves, lb1.run("buoy history"))
 	}
-	lb1.run("buoy check | grep 'heartbeat 900ms, election 900ms, lease 450ms'")
+	for _, command := range []string{"buoy check", "buoy doctor"} {
+		lb1.run(command + " | grep 'heartbeat 900ms, election 900ms, lease 450ms'")
+	}
 }
 
 // TestHistoryCutOffLeaderBesideThePreviousRelease cuts off a leader of this release while other members have the

@@ -38,6 +38,8 @@ func (d *doctor) examineConfiguration(context.Context) []Finding {
 	}
 	f.Close()
 	found := []Finding{newOK(check, "%s: %s of cluster %s, run by %s", d.Path, d.Config.Node.ID, d.Config.Cluster, d.User)}
+	t := d.Config.Timing
+	found = append(found, newOK("timing", "heartbeat %v, election %v, lease %v", t.Heartbeat, t.Election, t.Lease))
 	for _, w := range d.Config.Warnings {
 		f := newProblemFromError(check, w, "change that key in "+d.Path)
 		f.State = Warning
