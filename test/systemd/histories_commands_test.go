@@ -92,6 +92,21 @@ func stopHolderTwice(s *lossScene) {
 	client.stop()
 }
 
+// TestHistoryStoppedHolderWithoutPortsInItsFile: the holder has no monitor URL either, so only its clients name a port.
+func TestHistoryStoppedHolderWithoutPortsInItsFile(t *testing.T) {
+	h := installByHand(t, "", "")
+	s := &lossScene{scene: h.scene, cloud: h.cloud}
+	client := startPollingClient(t, s.deliver)
+	s.breakStandbys()
+	time.Sleep(quietTime) // The holder reports its ports every 10 s.
+	s.stopHolder()
+	time.Sleep(quietTime)
+	h.lb1.run("systemctl start buoy")
+	h.lb1.awaitStatus("lb1 is MASTER again", view.Status.Master)
+	s.wantAddressStillOnHolder()
+	client.stop()
+}
+
 func TestHistoryStoppedHolderReboots(t *testing.T) {
 	s := newLossScene(t, false)
 	startPollingClient(t, s.deliver)
