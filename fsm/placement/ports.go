@@ -62,8 +62,9 @@ func (c Candidate) reportedPorts() *fsm.ClientPorts {
 	return c.Report.ClientPorts
 }
 
-// listsPort reports whether port is in the member's `ports` setting, which its health check or its daemon watches.
+// listsPort reports whether the member's health check or its daemon watches port, as it does with those of `ports`.
 func (c Candidate) listsPort(port uint16) bool {
 	_, isChecked := cmp.Or(c.reportedService(), &fsm.Service{}).FindBackend(fsm.PortName(port))
-	return isChecked || slices.Contains(c.Report.Ports, port)
+	mayBeIdle := slices.Contains(cmp.Or(c.reportedPorts(), &fsm.ClientPorts{}).Default, port)
+	return isChecked || (slices.Contains(c.Report.Ports, port) && !mayBeIdle)
 }

@@ -92,14 +92,14 @@ func stopHolderTwice(s *lossScene) {
 	client.stop()
 }
 
-// TestHistoryStoppedHolderWithoutPortsInItsFile: the holder has no monitor URL either, so only its clients name a port.
+// TestHistoryStoppedHolderWithoutPortsInItsFile has no monitor URL either, and too few clients to make a port count.
 func TestHistoryStoppedHolderWithoutPortsInItsFile(t *testing.T) {
 	h := installByHand(t, "", "")
 	s := &lossScene{scene: h.scene, cloud: h.cloud}
-	client := startPollingClient(t, s.deliver)
+	s.awaitServedBy("lb1")
 	s.breakStandbys()
-	time.Sleep(quietTime) // The holder reports its ports every 10 s.
 	s.stopHolder()
+	client := startPollingClient(t, s.deliver)
 	time.Sleep(quietTime)
 	h.lb1.run("systemctl start buoy")
 	h.lb1.awaitStatus("lb1 is MASTER again", view.Status.Master)
