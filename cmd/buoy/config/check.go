@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"github.com/buoy-lb/buoy/healthcheck"
 	"net"
 	"net/url"
 	"path"
@@ -14,6 +13,8 @@ import (
 	"time"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"github.com/buoy-lb/buoy/healthcheck"
 )
 
 // The limits of a check's settings.

@@ -5,13 +5,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"github.com/buoy-lb/buoy/healthcheck"
 	"io/fs"
 	"net/netip"
 	"os"
 	"slices"
 	"time"
 
+	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 

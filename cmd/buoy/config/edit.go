@@ -3,11 +3,11 @@ package config
 import (
 	"cmp"
 	"errors"
-	"github.com/buoy-lb/buoy/healthcheck"
 	"reflect"
 	"slices"
 	"strings"
 
+	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"github.com/buoy-lb/buoy/internal/wakeup"
 	"os"
 	"os/signal"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 // reloader holds what a daemon needs to apply a changed configuration.

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"github.com/buoy-lb/buoy/healthcheck"
 	"net/netip"
 	"os"
 	"regexp"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/proc"
 	"github.com/buoy-lb/buoy/test/testutil"
 )

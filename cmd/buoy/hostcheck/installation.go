@@ -3,7 +3,6 @@ package hostcheck
 import (
 	"cmp"
 	"fmt"
-	"github.com/buoy-lb/buoy/healthcheck"
 	"net/netip"
 	"net/url"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"

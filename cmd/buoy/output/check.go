@@ -2,8 +2,6 @@ package output
 
 import (
 	"fmt"
-	"github.com/buoy-lb/buoy/healthcheck"
-	"github.com/buoy-lb/buoy/internal/redact"
 	"io"
 	"slices"
 	"strings"
@@ -11,7 +9,9 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
+	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/notify"
+	"github.com/buoy-lb/buoy/internal/redact"
 )
 
 // pairComparisonTime is about how long the standby of a pair compares itself with a lost holder before it takes the address.
