@@ -279,7 +279,7 @@ func TestHistoryDefaultPortInTCPMode(t *testing.T) {
 	}
 	listener, err := net.Listen("tcp", backend1+":3306")
 	h.lb1.must(err)
-	go server.Serve(listener) //nolint:errcheck // It ends with Close.
+	go server.Serve(listener)
 	defer server.Close()
 	for _, m := range h.machines {
 		m.editHAProxy(removeShop)

@@ -12,14 +12,16 @@ const longHeartbeat = 3 * time.Second
 
 // differentTimers are the histories in which the members' timers differ, as during an upgrade.
 var differentTimers = []history{
-	{"a leader with longer timers is cut off after a failback",
+	{
+		"a leader with longer timers is cut off after a failback",
 		onShapes(onLayer2, rankedAndWitness.withProvider(layer2)),
 		func(s *site) {
 			for _, heartbeat := range []time.Duration{setupHeartbeat, longHeartbeat} {
 				s.lb(1).restartWithHeartbeat(heartbeat)
 				s.cutOffAfterFailbacks()
 			}
-		}},
+		},
+	},
 	{"a leader with shorter timers is cut off after a failback", onShapes(onLayer2.withSetupTiming()), func(s *site) {
 		s.lb(1).restartWithHeartbeat(lanHeartbeat)
 		s.cutOffAfterFailbacks()
