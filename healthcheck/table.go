@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck/proxies"
+	"github.com/buoy-lb/buoy/internal/network"
 )
 
 const (
@@ -47,6 +49,7 @@ type Site struct {
 type tableReader struct {
 	history  proxies.History
 	ports    portHistory
+	sessions oldSessions
 	pid      int       // the process that the history describes
 	loadedAt time.Time // when that process was first seen
 
@@ -65,14 +68,17 @@ type tableReader struct {
 type reading struct {
 	request proxies.Request
 	site    Site
-	cancel  context.CancelFunc
-	done    chan struct{}
-	late    atomic.Bool // no check waits for the reading any more
+	// wantsSessions says that an unchecked backend fails, so that the reading lists the clients' connections too.
+	wantsSessions bool
+	cancel        context.CancelFunc
+	done          chan struct{}
+	late          atomic.Bool // no check waits for the reading any more
 
-	table proxies.Table
-	ports map[uint16]portState
-	at    time.Time
-	err   error
+	table    proxies.Table
+	ports    map[uint16]portState
+	sessions []network.Connection
+	at       time.Time
+	err      error
 }
 
 // readTable brings the table of the process pid up to date, if that is due. After a reload it takes two readings.
@@ -113,6 +119,7 @@ func (h *HAProxy) startReading(ctx context.Context, pid int) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tableTimeout)
 	r := &reading{request: request, site: site, cancel: cancel, done: make(chan struct{})}
+	r.wantsSessions = request.Details && slices.ContainsFunc(t.service.Backends, fsm.Backend.FailsUnchecked)
 	t.running = r
 	t.noteWaiting(now)
 	listeners := h.listeners
@@ -138,6 +145,9 @@ func (r *reading) run(ctx context.Context, socket string, listeners []netip.Addr
 	}
 	if r.err == nil && r.request.Details {
 		r.ports = probePorts(ctx, r.site, listeners)
+	}
+	if r.err == nil && r.wantsSessions {
+		r.sessions = listSessions(r.site.Ports)
 	}
 }
 
@@ -175,6 +185,12 @@ func (t *tableReader) finishReading(ctx context.Context) {
 	t.servers = t.history.Servers(r.site.Demand, r.at)
 	t.missing = t.history.Missing()
 	t.service = t.history.Service(r.site.Demand, r.at)
+	if !slices.ContainsFunc(t.service.Backends, fsm.Backend.FailsUnchecked) {
+		t.sessions = oldSessions{}
+	} else if r.wantsSessions {
+		t.sessions.update(r.sessions, r.at)
+	}
+	t.service.ServesOldSessions = t.sessions.areServed(r.at)
 	if r.site.Certificate != nil {
 		t.service.Certificate = r.site.Certificate(t.loadedAt)
 	}

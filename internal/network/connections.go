@@ -31,6 +31,8 @@ type Connection struct {
 	Local, Remote netip.AddrPort
 	// Idle is how long ago the other side has last sent or acknowledged data.
 	Idle time.Duration
+	// SinceSent is how long ago this machine has last sent data. Only Sockets.Connections knows that.
+	SinceSent time.Duration
 }
 
 // Connections calls the function each for every connection to one of these local addresses, in the order of the kernel's hash
@@ -64,11 +66,13 @@ func parseConnection(answer []byte) Connection {
 		ip, _ := netip.AddrFromSlice(address[:size])
 		return netip.AddrPortFrom(ip.Unmap(), binary.BigEndian.Uint16(port))
 	}
-	return Connection{Local: parseEndpoint(answer[4:], answer[8:]), Remote: parseEndpoint(answer[6:], answer[24:]), Idle: parseIdle(answer[fixedSize:])}
+	conn := Connection{Local: parseEndpoint(answer[4:], answer[8:]), Remote: parseEndpoint(answer[6:], answer[24:])}
+	conn.Idle, conn.SinceSent = parseTimes(answer[fixedSize:])
+	return conn
 }
 
-// parseIdle finds the structure tcp_info among the attributes of a socket, and returns Connection.Idle from its times.
-func parseIdle(attributes []byte) time.Duration {
+// parseTimes finds the structure tcp_info among the attributes of a socket, and returns the times of a Connection.
+func parseTimes(attributes []byte) (idle, sinceSent time.Duration) {
 	const lastDataSent, lastDataReceived, lastAckReceived = 44, 52, 56 // offsets of milliseconds in tcp_info
 	for len(attributes) >= unix.SizeofRtAttr {
 		size, kind := int(binary.NativeEndian.Uint16(attributes)), binary.NativeEndian.Uint16(attributes[2:])
@@ -76,12 +80,14 @@ func parseIdle(attributes []byte) time.Duration {
 			break
 		}
 		if info := attributes[unix.SizeofRtAttr:size]; kind == diagInfo && len(info) >= lastAckReceived+4 {
-			ago := func(at int) uint32 { return binary.NativeEndian.Uint32(info[at:]) }
-			return time.Duration(min(ago(lastDataReceived), max(ago(lastDataSent), ago(lastAckReceived)))) * time.Millisecond
+			ago := func(at int) time.Duration {
+				return time.Duration(binary.NativeEndian.Uint32(info[at:])) * time.Millisecond
+			}
+			return min(ago(lastDataReceived), max(ago(lastDataSent), ago(lastAckReceived))), ago(lastDataSent)
 		}
 		attributes = attributes[min((size+3)&^3, len(attributes)):]
 	}
-	return NeverActive
+	return NeverActive, NeverActive
 }
 
 // SharesNetwork reports whether the process pid is in the network namespace of this process. The files in /proc/PID/net
@@ -132,7 +138,7 @@ func parseSocketLine(line string) (c Connection, state uint64) {
 		return Connection{}, 0
 	}
 	state, _ = strconv.ParseUint(fields[3], 16, 4)
-	c = Connection{parseHexAddress(fields[1]), parseHexAddress(fields[2]), NeverActive}
+	c = Connection{Local: parseHexAddress(fields[1]), Remote: parseHexAddress(fields[2]), Idle: NeverActive}
 	if retransmissions := strings.Trim(fields[6], "0"); state == unix.BPF_TCP_ESTABLISHED && retransmissions == "" {
 		c.Idle = 0
 	}

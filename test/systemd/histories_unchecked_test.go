@@ -66,13 +66,28 @@ func (db *database) startServer() {
 			}
 			conn.SetDeadline(time.Now().Add(time.Second))
 			greeting := make([]byte, len("client"))
-			if io.ReadFull(conn, greeting); string(greeting) != "client" {
+			if io.ReadFull(conn, greeting); string(greeting) == subscriber {
+				db.running.Go(func() { db.publish(conn) })
+				continue
+			}
+			if string(greeting) != "client" {
 				db.strangers.Add(1)
 			}
 			io.WriteString(conn, conn.RemoteAddr().(*net.TCPAddr).IP.String())
 			conn.Close()
 		}
 	})
+}
+
+// subscriber is the greeting of a client that wants to get data until the test ends.
+const subscriber = "listen"
+
+func (db *database) publish(conn net.Conn) {
+	defer conn.Close()
+	for tick := time.NewTicker(time.Second); db.t.Context().Err() == nil; <-tick.C {
+		conn.SetDeadline(time.Now().Add(time.Second))
+		io.WriteString(conn, "news")
+	}
 }
 
 func (db *database) ask() (balancer string) {
@@ -175,5 +190,27 @@ func TestHistoryUncheckedServerIsDownOnLayer2(t *testing.T) {
 		t.Errorf("%d trials, want 2:\n%s", moves, history)
 	}
 	t.Log(lb3.run("buoy history"))
+	db.wantNoStrangers()
+}
+
+// TestHistoryUncheckedServerServesOldSessions has a buoy.yaml with only the required keys, and a server that closes its
+// listener while a session goes on in the old process of a reload.
+func TestHistoryUncheckedServerServesOldSessions(t *testing.T) {
+	h := installByHand(t, "", "")
+	db := addDatabase(h.scene)
+	session, err := net.Dial("tcp", anchor.String()+":5432")
+	h.lb1.must(err)
+	defer session.Close()
+	io.WriteString(session, subscriber)
+	db.running.Go(func() { io.Copy(io.Discard, session) })
+	db.staysOn(0, 10*time.Second) // The port is watched by then.
+	h.lb1.run("systemctl reload haproxy")
+	db.staysOn(0, 5*time.Second)
+	db.listener.Close()
+	db.staysOn(0, 70*time.Second)
+
+	h.lb1.addFirewallRules(lostDatabase) // The session lingers without data.
+	db.startServer()
+	db.awaitBalancer(1, 2*time.Minute)
 	db.wantNoStrangers()
 }
