@@ -3,6 +3,10 @@ package healthcheck
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"path/filepath"
 	"testing"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -55,5 +59,26 @@ func TestFoundMonitorBelongsToOneProcess(t *testing.T) {
 	site.Monitor.Process = first.Process
 	if r := checkPatiently(t, c); r.Cause != fsm.CauseDataPath {
 		t.Errorf("with the URL of this process: %+v", r)
+	}
+	site.Ports = []uint16{netip.MustParseAddrPort(h.www).Port()}
+	if r := checkPatiently(t, c); r.State != Healthy {
+		t.Errorf("while clients use only another port: %+v", r)
+	}
+}
+
+// TestAnotherProgramAtTheMonitorURL has a web server that has taken the port of a dead HAProxy.
+func TestAnotherProgramAtTheMonitorURL(t *testing.T) {
+	t.Parallel()
+	for status, findsMonitor := range map[int]bool{http.StatusNotFound: false, http.StatusOK: true} {
+		answer := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+		server := httptest.NewServer(http.HandlerFunc(answer))
+		defer server.Close()
+		c := NewHAProxy(filepath.Join(t.TempDir(), "admin.sock"), server.URL, 0)
+		defer c.Close()
+		c.MonitorOptional, c.FindsMonitor, c.processName = TolerateUnknownPath, findsMonitor, "no-such-program"
+		c.Site = func() Site { return Site{Monitor: FoundMonitor{URL: server.URL}} }
+		if r := checkPatiently(t, c); r.State != HardFailure {
+			t.Errorf("status %d: %+v, want a hard failure", status, r)
+		}
 	}
 }
