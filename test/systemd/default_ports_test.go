@@ -180,6 +180,7 @@ func TestHistoryDefaultPortClosedOnTwo(t *testing.T) {
 	h.lb2.addFirewallRules(closedShop)
 	h.lb1.addFirewallRules(closedShop)
 	h.lb3.awaitStatus("the first move", func(view.Status) bool { return h.holder() == h.lb2 })
+	h.lb3.awaitStatusText("If you have closed a port on purpose")
 	h.wantServedAfter(func() {}, shop, h.lb3)
 	h.awaitServedBy("lb3")
 }
@@ -248,8 +249,9 @@ func TestHistoryDefaultPortIsAddedAndRetired(t *testing.T) {
 		h.wantCalmFor(quietTime*3/4, "the shop is added on "+m.name)
 	}
 	h.awaitGreen()
-	h.lb3.cutPower() // The last report of lb3 has the shop.
-	retire(h.lb2, h.lb1)
+	h.lb3.cutPower() // The last reports of lb3 and lb2 have the shop.
+	h.lb2.run("systemctl stop haproxy")
+	retire(h.lb1)
 }
 
 func TestHistoryDefaultPortAdmitsOnlyClients(t *testing.T) {
@@ -384,10 +386,20 @@ func TestHistoryDefaultCheckUsesTheMonitor(t *testing.T) {
 		m.awaitDefaultMonitor("http://127.0.0.1:8443/buoy-health")
 	}
 	h.wantCalmFor(quietTime/2, "the URL has changed")
-	shop.stop()
-	h.lb1.tellHAProxy("disable frontend shop")
-	h.wantServedAfter(func() {}, h.startClient(shopPort), h.lb2)
+	h.wantServedAfter(func() { h.lb1.tellHAProxy("disable frontend shop") }, shop, h.lb2)
 	h.wantCalmFor(quietTime+5*time.Second, "the frontend of the preferred balancer is disabled")
+}
+
+func TestHistoryDefaultCheckAtAnIdleFrontend(t *testing.T) {
+	h := installByHand(t, "", "/buoy-health")
+	h.lb1.awaitDefaultMonitor("http://127.0.0.1:80/buoy-health")
+	shop := h.startClient(shopPort)
+	h.lb1.awaitShopWatched(true)
+	for _, m := range h.machines {
+		m.tellHAProxy("disable frontend www")
+	}
+	h.wantCalmFor(quietTime, "the frontend with the monitor-uri has no clients, and is disabled")
+	h.wantServedAfter(func() { h.lb1.run("systemctl stop haproxy") }, shop, h.lb2)
 }
 
 // TestHistoryDefaultCheckWithAnotherMonitor has the monitor-uri of a CDN, which answers 503 during a maintenance.
