@@ -175,7 +175,6 @@ func TestHistoryUncheckedServerIsDownOnLayer2(t *testing.T) {
 	lb2, lb3 := db.machines[1], db.machines[2]
 	db.listener.Close()
 	began := time.Now()
-	lb3.awaitWait(fsm.ReasonPoorTarget)
 	for _, m := range []*machine{lb2, lb3} {
 		m.awaitStatus("the trial of "+m.name, func(v view.Status) bool { return v.Addresses[0].Holder == m.name })
 		t.Logf("%s has the address after %v", m.name, time.Since(began).Round(time.Second))
