@@ -232,6 +232,51 @@ func TestRestartDuringAPauseClaimsNothing(t *testing.T) {
 	}
 }
 
+// TestRestartDuringAPauseYieldsToAMachineThatHasAnswered: that machine falls silent, because it reboots.
+func TestRestartDuringAPauseYieldsToAMachineThatHasAnswered(t *testing.T) {
+	testutil.SlowWithRace(t)
+	for name, test := range map[string]struct {
+		machine string
+		giveTo  func(w *world, machine string)
+	}{
+		"only a standby's keepalived": {"lb2", func(w *world, name string) { w.segment.moveKeepalived(name) }},
+		"a machine that is no member": {"other", func(w *world, name string) { w.segment.stranger(testIP, name) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			threeOnASegment(t, func(_ *testing.T, w *world) {
+				w.pauseMoves()
+				w.nodes["lb1"].stopDaemon()
+				test.giveTo(w, test.machine)
+				w.nodes["lb1"].startDaemon()
+				w.wantNoClaimFor(time.Minute)
+				test.giveTo(w, "")
+				w.wantNoClaimFor(time.Minute)
+
+				w.nodes["lb1"].restartDaemon(time.Second)
+				w.servedBy("lb1", 4*time.Second)
+			})
+		})
+	}
+}
+
+// TestRestartDuringAPauseWaitsForTheFirstCheck: HAProxy is down, which the new process needs a while to find out.
+func TestRestartDuringAPauseWaitsForTheFirstCheck(t *testing.T) {
+	testutil.SlowWithRace(t)
+	threeOnASegment(t, func(_ *testing.T, w *world) {
+		lb1 := w.nodes["lb1"]
+		w.pauseMoves()
+		lb1.reportChecks(newFailedHAProxyCheck(fsm.CauseGone))
+		w.lendAddress()
+		lb1.checks = []fsm.Check{{Name: "haproxy"}}
+		lb1.restartDaemon(time.Second)
+		w.wantNoClaimFor(3 * time.Second)
+		lb1.reportChecks(newFailedHAProxyCheck(fsm.CauseGone))
+		w.wantNoClaimFor(time.Minute)
+		lb1.passHAProxyCheck()
+		w.servedBy("lb1", 3*askTime)
+	})
+}
+
 // TestClusterThatBeginsPausedClaimsNothing: keepalived is disabled on its master, and its backup is slow to take over.
 func TestClusterThatBeginsPausedClaimsNothing(t *testing.T) {
 	testutil.SlowWithRace(t)

@@ -225,8 +225,9 @@ func (p *placer) hasOtherEligible(holder Candidate) bool {
 // eligible. Its health does not matter, because a cloud would keep the address there too. But it must be able to lead
 // and to claim, and must not be drained.
 func (a Address) needsClaimToStay(holder Candidate) bool {
-	if a.WasElsewhere && holder.isHAProxyDown() {
-		// The machine that had the address may only be rebooting. This holder would keep it, and serve nobody.
+	isUnchecked := holder.Report != nil && holder.Report.Health == fsm.HealthUnknown
+	if a.WasElsewhere && (isUnchecked || holder.isHAProxyDown()) {
+		// The machine that had the address may only be rebooting. This holder would keep it, and might serve nobody.
 		return false
 	}
 	_, isRefused := a.Refused[holder.Member.ID]
