@@ -59,7 +59,7 @@ func newProbeIndex(view View) *probeIndex {
 		x.members[candidate.Member.ID] = &memberProbes{results: map[probeKey][]reportedProbe{}}
 	}
 	for i := range view.Members {
-		probes := view.Members[i].outsideReport().Probes
+		probes := view.listProbes(view.Members[i])
 		for k := range probes {
 			x.add(reportedProbe{&probes[k], &view.Members[i]})
 		}

@@ -70,11 +70,11 @@ func (p *placer) assessStoppedHolder(addr Address) (_ Succession, mayServe bool)
 
 // findReportBeforeStop returns the last report of holder if its daemon is stopping, has stopped, or is starting again,
 // while its machine answers at the clients' ports. Otherwise it returns nil.
-func (p *placer) findReportBeforeStop(holder Candidate) *fsm.Report {
-	if p.Local || holder.PortsClosed || holder.PortsSilent || (!holder.Reachable && !holder.Stopped) {
+func (v *View) findReportBeforeStop(holder Candidate) *fsm.Report {
+	if v.Local || holder.PortsClosed || holder.PortsSilent || (!holder.Reachable && !holder.Stopped) {
 		return nil
 	}
-	report, remembered := holder.Report, p.Memory.stoppedHolders[holder.Member.ID].report
+	report, remembered := holder.Report, v.Memory.stoppedHolders[holder.Member.ID].report
 	if report == nil || report.Health == fsm.HealthFault || report.State == fsm.Leaving {
 		return nil
 	}
@@ -89,6 +89,23 @@ func (p *placer) findReportBeforeStop(holder Candidate) *fsm.Report {
 	default:
 		return nil
 	}
+}
+
+// listProbes returns the results of the probes that member sends. Of a stopped holder, the last failed probes of the
+// standbys remain, because no other member may be able to repeat them. Its answers do not: they would overrule a
+// failure that another member finds later.
+func (v *View) listProbes(member Candidate) []fsm.Probe {
+	holds := slices.ContainsFunc(v.Addresses, func(addr Address) bool { return addr.Holder == member.Member.ID })
+	if !holds {
+		return member.outsideReport().Probes
+	}
+	report := v.findReportBeforeStop(member)
+	if report == nil || report.Outside == nil || (member.Reachable && member.Report.Stops()) {
+		return member.outsideReport().Probes
+	}
+	return slices.DeleteFunc(slices.Clone(report.Outside.Probes), func(probe fsm.Probe) bool {
+		return probe.Kind != fsm.ProbePublicAddress || probe.Result != fsm.ProbeSilent
+	})
 }
 
 // rememberStoppedHolders returns the value of Memory.stoppedHolders after these placements.

@@ -15,6 +15,10 @@ var (
 	fiveBalancers  = shape{priorities: []int{110, 105, 100, 95, 90}}
 	stoppingSites  = append(onAllClouds(threeRanked), twoAndAWitness, rankedPair, fiveBalancers,
 		shape{priorities: threeRanked.priorities, bridge: true, moveAfter: 5 * time.Second})
+	pairsAndWitnesses = append(onAllClouds(rankedPair), twoAndAWitness)
+	// probingSites can probe the floating IP. At Hetzner, that takes a witness.
+	probingSites = onShapes(threeRanked, threeRanked.withProvider(aws), rankedPair,
+		twoAndAWitness.withProvider(hetzner))
 )
 
 // failStandbys takes all servers from the balancers other than lb1, and waits until the leader knows that.
@@ -35,6 +39,15 @@ func (s *site) stopBesideFailingStandbys() {
 	if took := time.Since(began); took > 4*time.Second {
 		s.failf("the stop took %v", took)
 	}
+	s.wantKeptFor(settle)
+}
+
+// stopBesideShutFirewall stops the daemon of lb1 while only probes show that clients cannot reach lb2, and expects that
+// the address stays.
+func (s *site) stopBesideShutFirewall() {
+	s.lb(2).setPublic(firewallShut)
+	s.advance(time.Minute)
+	s.lb(1).stopDaemon(false)
 	s.wantKeptFor(settle)
 }
 
@@ -100,6 +113,41 @@ var stoppedHolders = []history{
 	{"a holder that reboots loses the address to a standby that fails", stoppingSites, func(s *site) {
 		s.failStandbys()
 		s.lb(1).stopDaemon(false)
+		s.lb(1).powerOff()
+		s.wantHolder(s.lb(2), 4*time.Second+s.moveTime)
+	}},
+	{"a stopped holder loses the address with its public link", probingSites, func(s *site) {
+		s.stopBesideFailingStandbys()
+		s.lb(1).setPublic(cablePulled)
+		s.wantHolder(s.lb(2), 30*time.Second)
+	}},
+	{"a stopped holder keeps the address when its standby is cut off", pairsAndWitnesses, func(s *site) {
+		s.stopBesideFailingStandbys()
+		s.lb(2).setPublic(cablePulled)
+		s.wantKeptFor(2 * time.Minute)
+	}},
+	{"a stopped holder keeps the address from a standby behind a firewall", pairsAndWitnesses, func(s *site) {
+		s.stopBesideShutFirewall()
+		s.wantKeptFor(longerThanAnyWait)
+		s.lb(1).startDaemon()
+		s.wantMoves(0, 2*time.Minute)
+		s.wantServed(0)
+	}},
+	{"a stopped holder yields when a witness sees the firewall open", onShapes(twoAndAWitness), func(s *site) {
+		s.stopBesideShutFirewall()
+		s.lb(2).repair()
+		s.wantHolder(s.lb(2), time.Minute)
+	}},
+	{"a transfer ends the wait of a pair for a firewall", onShapes(rankedPair), func(s *site) {
+		s.stopBesideShutFirewall()
+		s.lb(2).repair()
+		s.mustRequest(fsm.RequestTransfer, s.lb(2))
+		s.wantHolder(s.lb(2), 10*time.Second)
+		s.wantServed(5 * time.Second)
+	}},
+	{"a reboot ends the wait of a pair for a firewall", onShapes(rankedPair), func(s *site) {
+		s.stopBesideShutFirewall()
+		s.lb(2).repair()
 		s.lb(1).powerOff()
 		s.wantHolder(s.lb(2), 4*time.Second+s.moveTime)
 	}},
