@@ -47,6 +47,8 @@ const (
 	lacksListedPorts
 	// onceUnanswered: like recentlyUnanswered, but longer ago.
 	onceUnanswered
+	// hasNotServed: an address has left the standby because its unchecked backends failed, and it has not served since.
+	hasNotServed
 	// lacksBackends: the standby could not serve some backends in use, or has not checked them yet. The holder may lack
 	// them too.
 	lacksBackends
@@ -57,8 +59,6 @@ const (
 	lacksFurtherPorts
 	// expiredCertificates: the standby serves more expired certificates than the member with the fewest.
 	expiredCertificates
-	// hasNotServed: an address has left the standby because its unchecked backends failed, and it has not served since.
-	hasNotServed
 	// addressIsElsewhere: the cloud already has the address at a member that is neither the holder nor this standby.
 	addressIsElsewhere
 	// otherUnanswered: another address once left the standby because it did not answer there, and the standby holds
@@ -211,7 +211,7 @@ func (p *placer) listBalancerConcerns(addr Address, holder, standby Candidate) (
 	if failed, found := findFailedMember(p.failedMembers, standby); found {
 		why := standby.newReason(fsm.ReasonHasNotServed)
 		why.Detail = fsm.ListBackends(failed.Failure.Names())
-		all.add(concern{kind: hasNotServed, prevents: failback, weight: failed.At.UnixMilli(), why: why})
+		all.add(concern{kind: hasNotServed, prevents: weightedMove, weight: failed.At.UnixMilli(), why: why})
 	}
 	if count := standby.extraExpiredCertificates; count > 0 {
 		isWorse := count > holder.extraExpiredCertificates && p.servesSomeClients(addr, holder)
