@@ -64,7 +64,7 @@ func Start(m host.Machine) (host.Daemon, error) {
 func convertOutside(m host.Machine) *outside.Options {
 	o := &outside.Options{
 		Network: publicNetwork{m.Outside.Network}, ReadPublicAddress: m.Outside.ReadPublicAddress, WatchLinks: m.Outside.WatchLinks,
-		Carrying: outside.Carrying(m.Outside.Carrying), Settings: outside.Settings(m.Outside.Settings),
+		Carrying: outside.Carrying(m.Outside.Carrying), Settings: convert[outside.Settings](m.Outside.Settings),
 	}
 	if m.Outside.Locate != nil {
 		o.Locate = func(ctx context.Context) outside.Location { return outside.Location(m.Outside.Locate(ctx)) }
