@@ -64,6 +64,12 @@ func TestFoundMonitorBelongsToOneProcess(t *testing.T) {
 	if r := checkPatiently(t, c); r.State != Healthy {
 		t.Errorf("while clients use only another port: %+v", r)
 	}
+	for _, ports := range [][]uint16{{parseMonitorAddress(closed).Port()}, site.Ports} {
+		site.Ports = ports
+		if r := checkPatiently(t, c); r.Cause != fsm.CauseDataPath {
+			t.Errorf("clients have used the URL's port, and now use %v: %+v", ports, r)
+		}
+	}
 }
 
 // TestAnotherProgramAtTheMonitorURL has a web server that has taken the port of a dead HAProxy.

@@ -2,6 +2,7 @@ package healthcheck
 
 import (
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -44,11 +45,14 @@ func (s *oldSessions) update(open []network.Connection, now time.Time) {
 // areServed reports whether one of the clients has recently been sent data.
 func (s *oldSessions) areServed(now time.Time) bool { return now.Sub(s.servedAt) < fsm.ServingFor }
 
+// hasMonitorURIAt reports whether the port is that of an HTTP monitor URL. A connection there may only belong to
+// somebody who polls that URL, and the statistics show the real clients.
+func (h *HAProxy) hasMonitorURIAt(port uint16) bool {
+	return strings.HasPrefix(h.monitorURL, "http") && port == h.monitorAddr.Port()
+}
+
 // listSessions returns the connections to these ports that have not ended. It returns nil if the kernel does not tell.
 func listSessions(ports []uint16) (open []network.Connection) {
-	if len(ports) == 0 {
-		return nil
-	}
 	sockets, err := network.OpenSockets()
 	if err != nil { // the systemd unit may forbid netlink
 		return nil

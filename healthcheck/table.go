@@ -68,11 +68,11 @@ type tableReader struct {
 type reading struct {
 	request proxies.Request
 	site    Site
-	// wantsSessions says that an unchecked backend fails, so that the reading lists the clients' connections too.
-	wantsSessions bool
-	cancel        context.CancelFunc
-	done          chan struct{}
-	late          atomic.Bool // no check waits for the reading any more
+	// sessionPorts are the ports at which the reading lists the clients' connections; see oldSessions.
+	sessionPorts []uint16
+	cancel       context.CancelFunc
+	done         chan struct{}
+	late         atomic.Bool // no check waits for the reading any more
 
 	table    proxies.Table
 	ports    map[uint16]portState
@@ -119,7 +119,9 @@ func (h *HAProxy) startReading(ctx context.Context, pid int) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tableTimeout)
 	r := &reading{request: request, site: site, cancel: cancel, done: make(chan struct{})}
-	r.wantsSessions = request.Details && slices.ContainsFunc(t.service.Backends, fsm.Backend.FailsUnchecked)
+	if request.Details && slices.ContainsFunc(t.service.Backends, fsm.Backend.FailsUnchecked) {
+		r.sessionPorts = slices.DeleteFunc(slices.Clone(site.Ports), h.hasMonitorURIAt)
+	}
 	t.running = r
 	t.noteWaiting(now)
 	listeners := h.listeners
@@ -146,8 +148,8 @@ func (r *reading) run(ctx context.Context, socket string, listeners []netip.Addr
 	if r.err == nil && r.request.Details {
 		r.ports = probePorts(ctx, r.site, listeners)
 	}
-	if r.err == nil && r.wantsSessions {
-		r.sessions = listSessions(r.site.Ports)
+	if r.err == nil && len(r.sessionPorts) > 0 {
+		r.sessions = listSessions(r.sessionPorts)
 	}
 }
 
@@ -187,7 +189,7 @@ func (t *tableReader) finishReading(ctx context.Context) {
 	t.service = t.history.Service(r.site.Demand, r.at)
 	if !slices.ContainsFunc(t.service.Backends, fsm.Backend.FailsUnchecked) {
 		t.sessions = oldSessions{}
-	} else if r.wantsSessions {
+	} else if len(r.sessionPorts) > 0 {
 		t.sessions.update(r.sessions, r.at)
 	}
 	t.service.ServesOldSessions = t.sessions.areServed(r.at)

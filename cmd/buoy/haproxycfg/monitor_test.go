@@ -36,6 +36,10 @@ func TestListMonitorURLs(t *testing.T) {
 		"another address":     {site("www", "bind 192.0.2.7:80", monitor), ""},
 		"a rule may reject":   {site("www", "bind :80", monitor, reject), ""},
 		"an inherited rule":   {"defaults a\n  mode http\n  " + reject + "\n" + site("www", "bind :80", monitor), ""},
+		"a harmless inherited rule": {
+			"defaults a\n  mode http\n  tcp-request inspect-delay 5s\n" + site("www", "bind :80", monitor),
+			"http://127.0.0.1:80",
+		},
 		"loopback is exempt":  {site("www", "bind :80", monitor, accept, reject), "http://127.0.0.1:80"},
 		"only loopback is so": {site("www", private, monitor, accept, reject), ""},
 	} {
