@@ -59,7 +59,7 @@ type Client struct {
 	// container the time is not available, so Idle is 0 for an established connection without retransmissions, and
 	// network.NeverActive otherwise.
 	Idle time.Duration
-	// IsCloseEvent is true if the entry comes from a notification that the connection was closed. Such entries follow the
-	// open connections, and do not keep their order.
+	// IsCloseEvent is true if the entry comes from a notification that the connection was closed. Such entries follow
+	// the open connections, and do not keep their order.
 	IsCloseEvent bool
 }
