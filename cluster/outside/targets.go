@@ -87,9 +87,7 @@ func (w *Watcher) findTargets(now time.Time) []probeTarget {
 func (w *Watcher) floatingIPTargets(ip netip.Addr, now time.Time) (targets []probeTarget) {
 	holder := w.healthyHolderOf(ip)
 	report := w.state.Reports[holder]
-	// In a cloud, a holder may keep the address after its daemon has stopped. Only the others can test it then.
-	mayBeKept := report.State == fsm.Stopping && w.carrying == CarriedAlways && holder != w.cluster.Self
-	if report.Outside == nil || (report.Stops() && !mayBeKept) {
+	if report.Outside == nil || report.Stops() {
 		return nil
 	}
 	// The leader allows the cloud some time to reroute a floating IP after a move. Keep retrying failed probes for 2 s longer, so

@@ -78,8 +78,7 @@ func (e *reachEvaluator) findLossyProbe(balancer Candidate, port uint16) string 
 // prober's own network and, for a probe of the cloud's API, an outage of that API.
 func (e *reachEvaluator) trustsBadResult(prober, target Candidate, kind fsm.ProbeKind) bool {
 	if kind != fsm.ProbeAPIFromFloatingIP {
-		// A target without a daemon cannot show that it is connected, so the prober must.
-		return e.isConnected(prober) || (isProbed(target) && !e.isConnected(target))
+		return e.isConnected(prober) || !e.isConnected(target)
 	}
 	// The holder cannot connect from the floating IP to the cloud's API. That counts against the holder if it can connect from
 	// its own address. If it cannot do that either, a firewall may merely forbid its outgoing connections, so the failure counts

@@ -115,13 +115,6 @@ func (e *reachEvaluator) evaluate() Reach {
 		// The holder cannot be probed now, for example because its daemon is restarting. Keep the Raft log's records of which
 		// probes work and which fail, because a lack of results is not a recovery.
 		reach.Proofs = slices.Clone(e.records)
-		if e.findReportBeforeStop(holder) != nil { // Its balancer may serve on, and the members probe the floating IP.
-			for i, record := range reach.Proofs {
-				if record.Kind == fsm.ProbeFloatingIP {
-					reach.Proofs[i], _ = e.evaluateProbe(holder, record.Kind, record.Port)
-				}
-			}
-		}
 		reach.CutOff = e.lastingKernelFault(holder)
 		reach.Unanswered = slices.ContainsFunc(reach.Proofs, func(record fsm.Proof) bool { return record.Lost })
 	}

@@ -16,9 +16,6 @@ var (
 	stoppingSites  = append(onAllClouds(threeRanked), twoAndAWitness, rankedPair, fiveBalancers,
 		shape{priorities: threeRanked.priorities, bridge: true, moveAfter: 5 * time.Second})
 	pairsAndWitnesses = append(onAllClouds(rankedPair), twoAndAWitness)
-	// probingSites can probe the floating IP. At Hetzner, that takes a witness.
-	probingSites = onShapes(threeRanked, threeRanked.withProvider(aws), rankedPair,
-		twoAndAWitness.withProvider(hetzner))
 )
 
 // failStandbys takes all servers from the balancers other than lb1, and waits until the leader knows that.
@@ -116,10 +113,13 @@ var stoppedHolders = []history{
 		s.lb(1).powerOff()
 		s.wantHolder(s.lb(2), 4*time.Second+s.moveTime)
 	}},
-	{"a stopped holder loses the address with its public link", probingSites, func(s *site) {
+	{"a stopped holder keeps the address through a short loss of its link", pairsAndWitnesses, func(s *site) {
 		s.stopBesideFailingStandbys()
 		s.lb(1).setPublic(cablePulled)
-		s.wantHolder(s.lb(2), 30*time.Second)
+		s.advance(20 * time.Second)
+		s.lb(1).repair()
+		s.wantMoves(0, 2*time.Minute)
+		s.wantServed(0)
 	}},
 	{"a stopped holder keeps the address when its standby is cut off", pairsAndWitnesses, func(s *site) {
 		s.stopBesideFailingStandbys()
