@@ -346,3 +346,15 @@ func TestHandOverFromKeepalivedWhileNobodyIsEligible(t *testing.T) {
 		w.servedBy("lb1", hintGracePeriod+3*tickInterval)
 	})
 }
+
+func TestRestartDuringAPauseDoesNotWaitForOtherChecks(t *testing.T) {
+	testutil.SlowWithRace(t)
+	threeOnASegment(t, func(_ *testing.T, w *world) {
+		lb1 := w.nodes["lb1"]
+		w.pauseMoves()
+		passed := fsm.Check{Name: "haproxy", Known: true, OK: true, Service: &fsm.Service{}}
+		lb1.checks = []fsm.Check{passed, {Name: "slow", Weight: -10}}
+		lb1.restartDaemon(time.Second)
+		w.servedBy("lb1", 5*time.Second)
+	})
+}

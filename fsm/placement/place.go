@@ -225,13 +225,19 @@ func (p *placer) hasOtherEligible(holder Candidate) bool {
 // eligible. Its health does not matter, because a cloud would keep the address there too. But it must be able to lead
 // and to claim, and must not be drained.
 func (a Address) needsClaimToStay(holder Candidate) bool {
-	isUnchecked := holder.Report != nil && holder.Report.Health == fsm.HealthUnknown
-	if a.WasElsewhere && (isUnchecked || holder.isHAProxyDown()) {
+	if a.WasElsewhere && (holder.awaitsCheckOfHAProxy() || holder.isHAProxyDown()) {
 		// The machine that had the address may only be rebooting. This holder would keep it, and might serve nobody.
 		return false
 	}
 	_, isRefused := a.Refused[holder.Member.ID]
 	return a.Vacant && holder.canLead() && holder.canWrite() && !holder.Drained && !isRefused
+}
+
+// awaitsCheckOfHAProxy reports whether the member's first checks are still running, and none has seen HAProxy yet.
+func (c Candidate) awaitsCheckOfHAProxy() bool {
+	hasSeenHAProxy := func(check fsm.Check) bool { return check.Known && check.Service != nil }
+	return c.Report != nil && c.Report.Health == fsm.HealthUnknown &&
+		!slices.ContainsFunc(c.Report.Checks, hasSeenHAProxy)
 }
 
 // isHAProxyDown reports whether the member's HAProxy has ended or hangs. An HAProxy that only fails the request for
