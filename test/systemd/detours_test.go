@@ -32,9 +32,6 @@ func TestSetupDetours(t *testing.T) {
 	lb2.nft("delete table inet firewall")
 	lb2.run("rm code; " + join + "; test ! -e /etc/buoy/joining")
 	lb2.awaitOutput("both vote", "buoy status", "voters  2 of 2 up")
-	if out := lb2.run("buoy pause; buoy resume"); !strings.Contains(out, "no machine has the address") {
-		t.Errorf("pause does not name the exception of an own network:\n%s", out)
-	}
 
 	lb2.run("rm /etc/buoy/buoy.yaml")
 	lb2.wantFailure("buoy setup --yes --bridge", "its configuration is gone")

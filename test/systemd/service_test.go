@@ -182,7 +182,7 @@ func (m *machine) isWell() {
 	m.awaitOutput("the doctor looks as buoy", "buoy doctor", "cluster web, run by buoy\n")
 	m.awaitOutput("the probes from outside have worked", "buoy status --json", "working_probes") // The doctor uses up the API's limit.
 	// The warning is about the fake cloud's plain HTTP, and the bridge is skipped.
-	m.awaitOutput("the doctor finds nothing", "buoy doctor", "\n\n1 warning, 1 skipped, 14 ok\n")
+	m.awaitOutput("the doctor finds nothing", "buoy doctor", "\n\n1 warning, 1 skipped, 16 ok\n")
 	m.awaitOutput("only root can become buoy", "runuser --user alice -- buoy doctor", "the daemon runs as buoy: run sudo buoy doctor")
 }
 
