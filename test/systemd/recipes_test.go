@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -112,7 +113,12 @@ ansible_connection: local
 		t.Log(play(m, "buoy.deb")())
 	}
 	s.awaitGreen()
-	client.stop()
+	client.report()
+	// Each move cuts the open connections, and the client's one request may be under way just then.
+	isOtherError := func(text string) bool { return !strings.Contains(text, "connection reset by peer") }
+	if len(client.errors) > client.moves || slices.ContainsFunc(client.errors, isOtherError) {
+		t.Errorf("%d moves, and these requests have failed: %q", client.moves, client.errors)
+	}
 	runOnAll(s.machines, "buoy check | grep 'heartbeat 900ms' && ! grep timing /etc/buoy/buoy.yaml")
 }
 
