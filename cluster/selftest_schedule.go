@@ -23,6 +23,7 @@ type selfTest struct {
 	due       time.Time
 	running   bool
 	failures  int
+	isUrgent  bool          // clients wait for this node, so one self-test is to run before it is due
 	requested bool          // a call of the Claimer has failed since the last self-test, perhaps through this node's fault
 	refusals  refusedOrders // since the last self-test
 	// refusedOptions is set while this node counts as unable to write only because the cloud has refused all of these members.
@@ -49,15 +50,18 @@ func (s *selfTest) startIfDue(now time.Time, isNeeded bool, hasNewToken func() b
 	if s.running || (!isNeeded && !s.requested) {
 		return false
 	}
-	s.running = !now.Before(s.due) || hasNewToken()
+	s.running = !now.Before(s.due) || s.isUrgent || hasNewToken()
 	return s.running
 }
 
 // noteResult schedules the next self-test, and returns the orders that were refused before this one ended. The delay does not grow
 // while the node awaits its new public address.
 func (s *selfTest) noteResult(err error, awaitsAddress bool, now time.Time) refusedOrders {
-	refusals := s.refusals
-	s.running, s.requested, s.refusals, s.refusedOptions = false, false, refusedOrders{}, nil
+	refusals, wasAhead := s.refusals, s.isUrgent && now.Before(s.due)
+	s.running, s.requested, s.isUrgent, s.refusals, s.refusedOptions = false, false, false, refusedOrders{}, nil
+	if err != nil && wasAhead {
+		return refusals // The schedule applies again as soon as another member serves.
+	}
 	if err == nil || awaitsAddress {
 		s.failures = 0
 	}

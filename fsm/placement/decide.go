@@ -78,6 +78,17 @@ func (d Decision) Options(addr Address) []string {
 	return newPlacer(d.View, d.now).listAllowedMembers(addr)
 }
 
+// IsServedByOtherLeader reports whether a member other than Self leads, and serves some clients or is about to. With
+// layer2, no other member can serve them. So a follower can tell from the log whether clients wait, although the log
+// does not show which members have stopped answering.
+func (d Decision) IsServedByOtherLeader() bool {
+	leader, _ := d.findMember(d.Leader)
+	p := newPlacer(d.View, d.now)
+	return d.Leader != d.Self && slices.ContainsFunc(d.Addresses, func(addr Address) bool {
+		return (addr.Holder == d.Leader || addr.Ordered == d.Leader) && p.servesSomeClients(addr, leader)
+	})
+}
+
 // IsEligible reports whether the member with this ID may be given an address (see Eligible).
 // It is false for an unknown ID.
 func (d Decision) IsEligible(id string) bool {
