@@ -68,14 +68,14 @@ func (p *placer) replaceHolder(addr Address, holder Candidate, why fsm.Reason) P
 			return isStarting && other.Member.ID != holder.Member.ID
 		})
 		if len(targets) == 0 && !isOtherStarting { // The address stays, however the holder's first checks end.
-			stay.Leave = !addr.needsClaimToStay(holder)
+			stay.Leave = !p.needsClaimToStay(addr, holder)
 		}
 		return stay
 	}
 	if len(targets) == 0 {
 		stay.Reason = fsm.Reason{Code: fsm.ReasonNoneEligible, Cause: why.Code, Holder: why.Member}
 		stay.Stranded = true
-		stay.Leave = !addr.needsClaimToStay(holder)
+		stay.Leave = !p.needsClaimToStay(addr, holder)
 		return stay
 	}
 	best := p.chooseReplacement(holder, targets)

@@ -92,14 +92,19 @@ func (p *placer) placeSecondary(addr, primary Address, primaryPlacement Placemen
 		// The primary address merely stays where it is, so there is no chosen member to join.
 		return p.placeAddress(addr)
 	}
-	if addr.isRefused(target) || p.isFull(addr, target) {
+	holder, _ := p.findMember(addr.Holder)
+	switch until, isRefused := addr.Refused[target.Member.ID]; {
+	case (isRefused && !p.Local) || p.isFull(addr, target):
 		return p.placeAddress(addr) // The cloud would not assign this address to that member.
+	case isRefused && p.keepsServing(addr, holder, target):
+		// With Local, target leads, so no third member would claim the address. It stays, or target tries again.
+		why := fsm.Reason{Code: fsm.ReasonRefused, Member: target.displayName(), IP: addr.IP}
+		return Placement{IP: addr.IP, Member: addr.Holder, Reason: why, Until: until, Next: until}
 	}
 	placement := Placement{
 		IP: addr.IP, Member: target.Member.ID,
 		Reason: primaryPlacement.Reason, Until: primaryPlacement.Until, Next: primaryPlacement.Next,
 	}
-	holder, _ := p.findMember(addr.Holder)
 	moving := primaryPlacement.Reason.Code == fsm.ReasonMoving
 	switch {
 	case addr.staysBehind(primary, primaryPlacement) && isEligible(holder):
@@ -116,6 +121,18 @@ func (p *placer) placeSecondary(addr, primary Address, primaryPlacement Placemen
 		placement.Reason = fsm.Reason{Code: fsm.ReasonFollows, Member: target.displayName(), IP: primaryPlacement.IP}
 	}
 	return placement
+}
+
+// keepsServing reports whether holder serves the clients of addr without a known fault, although another member,
+// target, has the primary address.
+func (p *placer) keepsServing(addr Address, holder, target Candidate) bool {
+	switch {
+	case target.Member.Provider == "layer2":
+		return false // Only the leader has addresses.
+	case holder.Member.ID == target.Member.ID, addr.Away, addr.Reach.Suspected != "":
+		return false
+	}
+	return p.servesSomeClients(addr, holder) && p.observeSymptom(fsm.Failure{}, addr, holder) != symptomPresent
 }
 
 // staysBehind reports whether this secondary address should stay on its current holder for now, instead of joining the
@@ -161,7 +178,7 @@ func (p *placer) placeAddress(addr Address) Placement {
 	stay := Placement{IP: addr.IP, Member: addr.Holder, Reason: holding}
 	switch {
 	case p.Paused:
-		stay.Leave = !addr.needsClaimToStay(holder)
+		stay.Leave = !p.needsClaimToStay(addr, holder)
 		stay.Reason = fsm.Reason{Code: fsm.ReasonPaused}
 		return stay
 	case !mayKeep:
@@ -224,13 +241,15 @@ func (p *placer) hasOtherEligible(holder Candidate) bool {
 // needsClaimToStay reports whether holder is to claim a vacant address again, during a pause or while no member is
 // eligible. Its health does not matter, because a cloud would keep the address there too. But it must be able to lead
 // and to claim, and must not be drained.
-func (a Address) needsClaimToStay(holder Candidate) bool {
-	if a.WasElsewhere && (holder.awaitsCheckOfHAProxy() || holder.isHAProxyDown()) {
+func (p *placer) needsClaimToStay(addr Address, holder Candidate) bool {
+	if addr.WasElsewhere && (holder.awaitsCheckOfHAProxy() || holder.isHAProxyDown()) {
 		// The machine that had the address may only be rebooting. This holder would keep it, and might serve nobody.
 		return false
 	}
-	_, isRefused := a.Refused[holder.Member.ID]
-	return a.Vacant && holder.canLead() && holder.canWrite() && !holder.Drained && !isRefused
+	// A refusal says that the holder cannot be made the leader for now, or that a claim has failed. A holder that leads
+	// tries again, because no other member would.
+	mayTry := !addr.isRefused(holder) || holder.Member.ID == p.Leader
+	return addr.Vacant && holder.canLead() && holder.canWrite() && !holder.Drained && mayTry
 }
 
 // awaitsCheckOfHAProxy reports whether the member's first checks are still running, and none has seen HAProxy yet.
