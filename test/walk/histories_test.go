@@ -43,7 +43,8 @@ func allHistories() []history {
 // playedHistories returns the histories that TestHistories plays.
 func playedHistories() []history {
 	return slices.Concat(allHistories(), recoveries, witnessRecoveries, slowDisks, poorMachines, clientPaths, standbys, stayingHistories,
-		keepingHistories, restartWarnings, lossWarnings, differentTimers, stoppedHolders, uncheckedHistories)
+		keepingHistories, restartWarnings, lossWarnings, differentTimers, stoppedHolders, uncheckedHistories,
+		returningCarriers(), failedClaims)
 }
 
 // TestHistories plays each history on its first shape. The quick suite has only the most ordinary failovers.

@@ -22,6 +22,7 @@ type publicFault string
 const (
 	publicWorks   publicFault = ""
 	noRoute       publicFault = "no route"
+	noCarrier     publicFault = "no carrier"
 	cablePulled   publicFault = "cable pulled"   // the link keeps its carrier
 	firewallShut  publicFault = "firewall shut"  // to all new connections
 	membersBanned publicFault = "members banned" // clients get in
@@ -35,11 +36,16 @@ func (m *machine) setPublic(fault publicFault) {
 }
 
 // loseLink takes the public link down, and lets the kernel tell the daemon.
-func (m *machine) loseLink() {
-	m.setPublic(noRoute)
+func (m *machine) loseLink() { m.changeLink(noRoute) }
+
+// changeLink is setPublic for a change that the kernel tells the daemon.
+func (m *machine) changeLink(fault publicFault) {
+	m.setPublic(fault)
 	var notify func()
 	m.locked(func() { notify = m.onLinkChange })
-	notify()
+	if notify != nil { // A witness does not watch its links.
+		notify()
+	}
 }
 
 // probe is a half-open connection with which a member has tested an address.
@@ -64,7 +70,7 @@ func (m *machine) listProbes(to netip.Addr) (times []time.Time) {
 // The following methods need the lock.
 
 // isPlugged reports whether the machine has its public link.
-func (m *machine) isPlugged() bool { return !m.off && m.public != cablePulled }
+func (m *machine) isPlugged() bool { return !m.off && m.public != cablePulled && m.public != noCarrier }
 
 // canSend reports whether the machine's packets reach the internet.
 func (m *machine) canSend() bool {
@@ -212,7 +218,7 @@ func (n publicNetwork) Route(_, to netip.Addr) (route network.Route, err error) 
 		case n.public == noRoute:
 			err = network.ErrNoRoute
 		default:
-			route = network.Route{Source: n.publicAddress(), Interface: "eth0", Carrier: true}
+			route = network.Route{Source: n.publicAddress(), Interface: "eth0", Carrier: n.public != noCarrier}
 		}
 	})
 	return route, err

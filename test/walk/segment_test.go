@@ -62,6 +62,9 @@ func (s segment) Self(context.Context) (string, error) { return s.member.Instanc
 
 // Holder asks the segment who answers for ip.
 func (s segment) Holder(ctx context.Context, ip netip.Addr) (h assigner.Holding, err error) {
+	if err := s.checkCarrier(); err != nil {
+		return h, err
+	}
 	err = clock.Sleep(ctx, 150*time.Millisecond)
 	s.locked(func() {
 		switch other := s.findOtherCarrier(ip); {
@@ -79,6 +82,12 @@ func (s segment) Holder(ctx context.Context, ip netip.Addr) (h assigner.Holding,
 }
 
 func (s segment) Claim(ctx context.Context, ip netip.Addr, _ string, check func() error) (string, error) {
+	if err := s.SelfTest(ctx, ip); err != nil {
+		return "", err
+	}
+	if s.takeFailingClaim(ip) {
+		return "", assigner.Errorf(assigner.Own, "interface eth0 is not ready for %s", ip)
+	}
 	if err := check(); err != nil {
 		return "", assigner.Errorf(assigner.NoRight, "not added: %w", err)
 	}
@@ -98,12 +107,35 @@ func (s segment) Claim(ctx context.Context, ip netip.Addr, _ string, check func(
 
 func (segment) Pending(context.Context, netip.Addr, string) (bool, error) { return false, nil }
 
-func (segment) SelfTest(context.Context, netip.Addr) error { return nil }
+// takeFailingClaim reports whether this claim of ip is the one that faults.failsOneClaim lets fail.
+func (s segment) takeFailingClaim(ip netip.Addr) (fails bool) {
+	s.locked(func() {
+		if fails = s.failsOneClaim == ip; fails {
+			s.failsOneClaim = netip.Addr{}
+		}
+	})
+	return fails
+}
+
+func (s segment) SelfTest(_ context.Context, ip netip.Addr) error {
+	if s.checkLocked(func() bool { return s.unclaimable == ip }) {
+		return assigner.Errorf(assigner.Own, "interface eth0 cannot take %s", ip)
+	}
+	return s.checkCarrier()
+}
+
+// checkCarrier returns the error with which package layer2 refuses all work on an interface without a carrier.
+func (s segment) checkCarrier() error {
+	if s.checkLocked(func() bool { return s.public == noCarrier }) {
+		return assigner.Errorf(assigner.Own, "interface eth0 has no carrier")
+	}
+	return nil
+}
 
 func (s segment) Hint(context.Context) (held []netip.Addr, _ error) {
 	s.locked(func() {
 		for _, ip := range s.ips {
-			if s.carries(ip) {
+			if s.carries(ip) && s.public != noCarrier {
 				held = append(held, ip)
 			}
 		}
