@@ -48,6 +48,8 @@ type portTraffic struct {
 	activity eventTimes
 	// open counts the connections in the latest sample that were used within the last minute.
 	open int
+	// usedAt is when a client last sent or acknowledged data on one of those connections.
+	usedAt time.Time
 }
 
 // sampleTraffic lists the connections to the floating IPs that this member holds, if a listing is due, and records whether
@@ -126,6 +128,8 @@ type sampleSummary struct {
 	active bool
 	// open counts the connections that were used within the last minute.
 	open int
+	// usedAt is when a client last sent or acknowledged data on one of those connections.
+	usedAt time.Time
 }
 
 // addSample compares a listing of client connections with the previous listing, and returns for each address and port of this
@@ -147,7 +151,10 @@ func (t *trafficHistory) addSample(sample Sample, now time.Time) map[netip.AddrP
 		isNew := t.known != nil && i < end && !t.known[client.ID]
 		summary.arrived = summary.arrived || isNew
 		summary.active = summary.active || client.Idle < min(now.Sub(t.sampledAt), activityWindow)
-		summary.open += boolToInt(client.Idle < activityWindow)
+		if client.Idle < activityWindow {
+			summary.open++
+			summary.usedAt = latest(summary.usedAt, now.Add(-client.Idle))
+		}
 		summaries[client.At] = summary
 	}
 	t.sampledAt, t.known = now, known
@@ -161,7 +168,8 @@ func (t *trafficHistory) addSample(sample Sample, now time.Time) map[netip.AddrP
 func (t *portTraffic) addSummaries(now time.Time, parts ...sampleSummary) {
 	var sum sampleSummary
 	for _, part := range parts {
-		sum = sampleSummary{sum.arrived || part.arrived, sum.active || part.active, sum.open + part.open}
+		sum.arrived, sum.active = sum.arrived || part.arrived, sum.active || part.active
+		sum.open, sum.usedAt = sum.open+part.open, latest(sum.usedAt, part.usedAt)
 	}
 	if sum.arrived && len(t.arrivals) == 0 && now.Sub(t.sampledSince) <= sampleDelay {
 		// Clients that appear as soon as this member starts watching the port were probably also arriving before it became the
@@ -175,7 +183,7 @@ func (t *portTraffic) addSummaries(now time.Time, parts ...sampleSummary) {
 	if sum.arrived || sum.active {
 		t.activity = t.activity.withEvent(now)
 	}
-	t.open = sum.open
+	t.open, t.usedAt = sum.open, sum.usedAt
 }
 
 // sumPorts returns the combined traffic history of the given ports of a floating IP.
@@ -183,10 +191,27 @@ func (t *trafficHistory) sumPorts(ip netip.Addr, ports []uint16) (sum portTraffi
 	for _, port := range ports {
 		if clients := t.byPort[netip.AddrPortFrom(ip, port)]; clients != nil {
 			sum.arrivals, sum.activity = sum.arrivals.mergedWith(clients.arrivals), sum.activity.mergedWith(clients.activity)
-			sum.open += clients.open
+			sum.open, sum.usedAt = sum.open+clients.open, latest(sum.usedAt, clients.usedAt)
 		}
 	}
 	return sum
+}
+
+// listPorts returns the ports of a floating IP that are sampled, in any order.
+func (t *trafficHistory) listPorts(ip netip.Addr) (ports []uint16) {
+	for endpoint := range t.byPort {
+		if endpoint.Addr() == ip {
+			ports = append(ports, endpoint.Port())
+		}
+	}
+	return ports
+}
+
+func latest(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }
 
 // isClient reports whether a connection from this remote address is evidence that clients can reach the balancer. Connections

@@ -1,0 +1,100 @@
+package outside
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// This file reports the facts that show whether the clients have followed a move on an own network. The members'
+// probes cannot show that, because they do not pass the router.
+
+const (
+	// frequentGap is the longest average gap between regular clients that are not sparse.
+	frequentGap = 5 * time.Second
+	// longMissingAfter is a little shorter than the delay of the alert, so that the Raft log knows of the alert when
+	// people get it.
+	longMissingAfter = view.FindingAlertDelay - 3*roundInterval
+)
+
+// holderTurn is what this member has seen of the clients of a floating IP, since it became the holder or started.
+type holderTurn struct {
+	// traffic is the latest result.
+	traffic fsm.Traffic
+	// servingSince is since when clients could connect. It is zero while they cannot.
+	servingSince time.Time
+	// regularAt and frequentAt are the last times at which a client has made the traffic regular, and frequent.
+	regularAt, frequentAt time.Time
+	// warnedSince is since when the status has shown the warning. A fault of this holder hides the warning.
+	warnedSince time.Time
+}
+
+// addTraffic adds to the report what this balancer has seen of the clients of each floating IP on an own network.
+func (w *Watcher) addTraffic(report *fsm.Outside, now time.Time) {
+	if w.carrying != CarriedByBuoy {
+		return
+	}
+	report.Traffic = make(map[netip.Addr]fsm.Traffic, len(w.addresses))
+	for _, ip := range w.addresses {
+		if w.state.Claims[ip].Holder != w.cluster.Self {
+			delete(w.turns, ip)
+			report.Traffic[ip] = fsm.TrafficUnseen
+			continue
+		}
+		if w.turns[ip] == nil {
+			w.turns[ip] = &holderTurn{traffic: fsm.TrafficUnseen}
+		}
+		w.updateTurn(w.turns[ip], ip, now)
+		report.Traffic[ip] = w.turns[ip].traffic
+	}
+}
+
+// updateTurn updates turn from the latest sample. The result stays as it is while this holder has a fault that keeps
+// the clients away, because that fault says nothing about them.
+func (w *Watcher) updateTurn(turn *holderTurn, ip netip.Addr, now time.Time) {
+	if w.healthyHolderOf(ip) != w.cluster.Self || !w.isLocal(ip) {
+		turn.servingSince, turn.warnedSince = time.Time{}, time.Time{}
+		return
+	}
+	turn.servingSince = fsm.Earliest(turn.servingSince, now)
+	expected, ports := w.state.ExpectedClients[ip], w.traffic.listPorts(ip)
+	if expected.AreMissing {
+		turn.warnedSince = fsm.Earliest(turn.warnedSince, now)
+	}
+	clients := w.traffic.sumPorts(ip, ports)
+	turn.noteActivity(clients.activity)
+	// The first sample has no arrivals. Its activity does not count either, because connections may be left from an
+	// earlier turn.
+	hasClient := clients.arrivals.last().After(turn.servingSince) ||
+		clients.usedAt.After(turn.servingSince.Add(-sampleDelay))
+	wasReached := hasClient || turn.traffic == fsm.TrafficFrequent || turn.traffic == fsm.TrafficSparse
+	isOverdue := expected.SeenBy != "" && now.Sub(turn.servingSince) >= expected.Timeout()
+	seesAllClients := len(ports) > 0 && w.traffic.isComplete && !w.traffic.hidden
+	wasMailed := expected.AreMissing && now.Sub(turn.warnedSince) >= longMissingAfter
+	switch {
+	case now.Sub(turn.frequentAt) < activityWindow:
+		turn.traffic = fsm.TrafficFrequent
+	case now.Sub(turn.regularAt) < activityWindow:
+		turn.traffic = fsm.TrafficSparse
+	case wasReached, isOverdue && !seesAllClients:
+		turn.traffic = fsm.TrafficIrregular
+	case isOverdue && turn.traffic == fsm.TrafficUnseen:
+		turn.traffic = fsm.TrafficMissing
+	case wasMailed && expected.SeenBy != "" && !expected.AreLongMissing:
+		turn.traffic = fsm.TrafficLongMissing
+	}
+}
+
+// noteActivity notes whether the latest event has made the traffic regular, and frequent.
+func (t *holderTurn) noteActivity(activity eventTimes) {
+	if len(activity) < minRegularEvents {
+		return
+	}
+	t.regularAt = activity.last()
+	span := activity.last().Sub(activity[len(activity)-minRegularEvents])
+	if span.Round(roundInterval) <= (minRegularEvents-1)*frequentGap {
+		t.frequentAt = activity.last()
+	}
+}
