@@ -58,6 +58,8 @@ type Address struct {
 	ServedBy string `json:"served_by,omitempty"`
 	// WorkingProbes are the kinds of probes from outside that have worked for this address, so that their silence counts.
 	WorkingProbes []fsm.ProbeKind `json:"working_probes,omitempty"`
+	// MissingClients is set from the warning ClientsMissing until a client has arrived.
+	MissingClients *MissingClients `json:"missing_clients,omitempty"`
 
 	// The following fields are not sent, so only the process that has made the Status has them.
 

@@ -2,11 +2,15 @@ package view
 
 import (
 	"slices"
+	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
 )
 
 // This file relates alerts to the findings that cause them. It needs only what is sent as JSON, so a former leader can ask the new one.
+
+// FindingAlertDelay is how long a finding that has no alert of its own kind must last before it is sent.
+const FindingAlertDelay = 5 * time.Minute
 
 // NameAlert returns the kind and the subject of the alert that f causes within seconds. The kind is empty if there is no such alert.
 func (f Finding) NameAlert() (kind fsm.EventKind, subject string) {
@@ -39,6 +43,8 @@ func (s Status) MayHideProblem(e fsm.Event) bool {
 	switch {
 	case e.Kind == fsm.EventFinding && e.Finding == string(NoSpare) && s.Next == nil:
 		return true // The drained standby is off, for example.
+	case e.Kind == fsm.EventFinding && e.Finding == string(ClientsMissing):
+		return s.hasMissingClients() // Only a client ends this problem, at whichever holder.
 	case e.Kind == fsm.EventFinding:
 		return m.CannotServe()
 	case e.Kind == fsm.EventUnreachable:

@@ -70,10 +70,14 @@ func (f Finding) repeatsCloudError(other Finding) bool {
 	return false
 }
 
-// NeedsNoAlert reports whether the fault behind f causes another alert, or is expected during a drain.
+// NeedsNoAlert reports whether the fault behind f causes another alert, has had its alert, or is expected
+// during a drain.
 func (s Status) NeedsNoAlert(f Finding) bool {
 	m, _ := s.Member(f.Member)
 	if m.State == StateDrained && f.Code == FailedCheck { // If the member still has clients, another finding says what they get.
+		return true
+	}
+	if s.wasAlertedBefore(f) {
 		return true
 	}
 	isSentAsRole := m.State == StateFault && !m.LacksAlerts && slices.Contains([]Code{FailedCheck, Ineligible, HolderDown, Damped}, f.Code)

@@ -35,6 +35,9 @@ func (s Status) JudgeClients() (verdict, place string) {
 		return s.judgeProblem(worst), place
 	}
 	verdict = "Clients are served"
+	if slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == ClientsMissing }) {
+		verdict = "Clients seem to be served"
+	}
 	var serving []string
 	for _, m := range s.Members {
 		switch {

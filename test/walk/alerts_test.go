@@ -16,6 +16,7 @@ var findingAlerts = map[string]string{
 	"paused": "paused", "public-route-lost": "publicly_unreachable lb1", "recovered": "too_few", "token-expired": "cannot_write lb1",
 	"damped-all": "damped lb1, damped lb2, damped lb3", "layer2-paused": "paused",
 	"holder-stopped-standbys-fail": "check lb2, check lb3",
+	"layer2-clients-missing":       "clients_missing lb2",
 	// These take the place of the alert about FAULT. Only when it is due does a node ask whether another machine keeps the address.
 	"layer2-isolated": "no_leader lb1", "layer2-no-majority": "no_leader lb2", "layer2-kept-elsewhere": "no_leader lb2, no_leader lb3",
 }

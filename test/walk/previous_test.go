@@ -75,6 +75,7 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 		withSite(t, s, upgradeAndRollBack)
 	})
 	t.Run("unchecked backends", testUncheckedBesideThePreviousRelease)
+	t.Run("missing clients", testFollowingBesideThePreviousRelease)
 	t.Run("walk", func(t *testing.T) {
 		forSeeds(t, 7, func(t *testing.T, seed uint64, random *rand.Rand) {
 			s := drawShape(seed, random)
