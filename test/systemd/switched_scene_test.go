@@ -153,7 +153,10 @@ func (s *switchedScene) wantServedWithin(limit time.Duration, ip string) {
 	s.t.Helper()
 	wait := s.measureWait(ip)
 	s.t.Logf("%s answers after %v", ip, wait.Round(time.Millisecond))
-	if wait >= waitLimit || (wait > limit && !hostHasStalled.Load()) {
+	if wait >= waitLimit {
+		s.t.FailNow()
+	}
+	if wait > limit && !hostHasStalled.Load() {
 		s.t.Errorf("want at most %v", limit)
 	}
 }
