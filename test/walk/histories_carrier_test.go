@@ -91,6 +91,14 @@ var onlyCarrierReturns = []history{
 		s.lb(2).powerOff()
 		s.wantServedForGood(servedAfterElection)
 	}},
+	{"a carrier returns just after the other HAProxy has died", switchedSites[:1], func(s *site) {
+		s.lb(1).changeLink(noCarrier)
+		s.advance(50 * time.Second)
+		s.lb(2).setFaults(haproxyDies)
+		s.advance(100 * time.Millisecond)
+		s.lb(1).changeLink(publicWorks)
+		s.wantServedForGood(servedAfterReturn)
+	}},
 	{"the only switch is off during a pause", switchedSites, func(s *site) {
 		s.mustRequest(fsm.RequestPause, nil)
 		s.setSwitch(noCarrier)
@@ -113,16 +121,32 @@ var onlyCarrierReturns = []history{
 		s.setSwitch(noCarrier)
 		s.advance(10 * time.Second)
 		s.setSwitch(publicWorks)
-		servesFirst := func() bool { return s.checkLocked(func() bool { return s.holderOf(s.ips[0]).wouldServe() }) }
-		if !s.await(servedAfterReturn, servesFirst) {
-			s.failf("want the first address served, but %s", s.describe())
-		}
+		s.wantFirstAddressServed(servedAfterReturn)
 	}},
 	{"a returned carrier does not hasten the failback", blockedPortSites, func(s *site) {
 		s.wantNoFailbackToBlockedPort(false)
 	}},
 	{"a returned carrier and network do not hasten the failback", blockedPortSites, func(s *site) {
 		s.wantNoFailbackToBlockedPort(true)
+	}},
+	{"a restart of the other HAProxy does not hasten the failback", blockedPortSites, func(s *site) {
+		s.wantNoFailbackAfterGap(func(holder *machine) {
+			holder.setFaults(func(f *faults) { f.haproxyDead, f.returnsAt = true, time.Now().Add(time.Second) })
+			s.advance(1200 * time.Millisecond)
+			holder.repair()
+		})
+	}},
+	{"a restart of the other daemon does not hasten the failback", blockedPortSites, func(s *site) {
+		s.wantNoFailbackAfterGap(func(holder *machine) { holder.restartDaemon(time.Second) })
+	}},
+	{"a carrier returns, but only the standby can claim the second address", onShapes(dualStack), func(s *site) {
+		s.lb(1).changeLink(noCarrier)
+		s.wantHolder(s.lb(2), 10*time.Second)
+		s.lb(1).setFaults(func(f *faults) { f.unclaimable = s.ips[1] })
+		s.lb(1).changeLink(publicWorks)
+		s.wantMoves(0, 70*time.Second)
+		s.lb(2).setFaults(haproxyDies)
+		s.wantFirstAddressServed(servedAfterElection)
 	}},
 	{"a backend that fails everywhere does not hasten the failback", blockedPortSites, func(s *site) {
 		for _, m := range s.machines {
@@ -161,6 +185,26 @@ func (s *site) wantNoFailbackToBlockedPort(isIsolated bool) {
 	s.wantMoves(0, 30*time.Second)
 	s.lb(1).changeLink(publicWorks)
 	s.wantHolder(s.lb(1), 30*time.Second)
+}
+
+// wantNoFailbackAfterGap lets the carrier of lb1 return while lb2 serves. While the port is still blocked, interrupt
+// makes lb2 fail for a moment.
+func (s *site) wantNoFailbackAfterGap(interrupt func(holder *machine)) {
+	s.lb(1).changeLink(noCarrier)
+	s.advance(60 * time.Second)
+	s.lb(1).changeLink(cablePulled)
+	s.advance(2 * time.Second)
+	interrupt(s.lb(2))
+	s.wantServed(2 * time.Second)
+	s.wantMoves(0, 25*time.Second)
+}
+
+// wantFirstAddressServed is wantServed for a site whose second address cannot be claimed.
+func (s *site) wantFirstAddressServed(within time.Duration) {
+	isServed := func() bool { return s.checkLocked(func() bool { return s.holderOf(s.ips[0]).wouldServe() }) }
+	if !s.await(within, isServed) {
+		s.failf("want the first address served, but %s", s.describe())
+	}
 }
 
 // failedClaims are the histories in which one claim fails although the self-test passes.
