@@ -50,12 +50,20 @@ func (f *flushTimer) noteAddresses(index int, list []netlink.Addr) (isWaiting bo
 	return now < f.end
 }
 
-// checkFlush reports whether ip has to wait on lo before it is added to the usable interface with this index. It starts
-// the wait if that has not begun.
-func (l *link) checkFlush(index int, ip netip.Addr) (mustWait bool) {
+// choosePlacement returns where ip is to be added, if the interface with this index is usable. It starts the wait for a
+// flushed interface if that has not begun. If mayShare is set, a foreign entry for ip there counts as keepalived's.
+func (l *link) choosePlacement(index int, ip netip.Addr, mayShare bool) placement {
 	list, _ := l.listAddresses() // After an error, the interface counts as flushed.
+	isWaiting := l.flush.noteAddresses(index, list)
+	entry := findEntry(list, index, ip)
+	switch {
+	case entry != nil && mayShare && isForeign(*entry):
+		return sharedOnLoopback
+	case entry == nil && isWaiting:
+		return waitingOnLoopback
+	}
 	// An entry that is there must not expire, because Linux deletes an interface's routes with its last IPv4 address.
-	return l.flush.noteAddresses(index, list) && !containsEntry(list, index, ip)
+	return onInterface
 }
 
 // hasLostAddress reports whether ip is certainly not on the interface with this index.
@@ -67,12 +75,15 @@ func (l *link) hasLostAddress(index int, ip netip.Addr) bool {
 		return false
 	}
 	list, err := l.listAddresses()
-	return err == nil && !containsEntry(list, index, ip)
+	return err == nil && findEntry(list, index, ip) == nil
 }
 
-// containsEntry reports whether list has ip on the interface with this index.
-func containsEntry(list []netlink.Addr, index int, ip netip.Addr) bool {
-	return slices.ContainsFunc(list, func(entry netlink.Addr) bool {
-		return entry.LinkIndex == index && toNetipAddr(entry) == ip
-	})
+// findEntry returns an entry of list for ip on the interface with this index, or nil. It prefers a foreign one.
+func findEntry(list []netlink.Addr, index int, ip netip.Addr) (found *netlink.Addr) {
+	for i, entry := range list {
+		if entry.LinkIndex == index && toNetipAddr(entry) == ip && (found == nil || isForeign(entry)) {
+			found = &list[i]
+		}
+	}
+	return found
 }

@@ -25,7 +25,9 @@ func (h *host) listEntries(t *testing.T) []netlink.Addr {
 		list, err = h.nl.AddrList(nil, netlink.FAMILY_ALL)
 		return err == nil
 	})
-	return slices.DeleteFunc(list, func(a netlink.Addr) bool { return a.LinkIndex != index || a.IP.IsLinkLocalUnicast() })
+	return slices.DeleteFunc(list, func(entry netlink.Addr) bool {
+		return entry.LinkIndex != index || entry.IP.IsLinkLocalUnicast()
+	})
 }
 
 // flush removes what listEntries returns.
@@ -66,7 +68,7 @@ func (h *host) awaitRenewals(t *testing.T, ip netip.Addr, n int, mayEndAt time.D
 	})
 }
 
-// wantWaitSince fails the test if the host's interface gets an address earlier than flushWait after the boot time since.
+// wantWaitSince fails the test if the interface gets an address earlier than flushWait after the boot time since.
 func (h *host) wantWaitSince(t *testing.T, since time.Duration) {
 	t.Helper()
 	testutil.Eventually(t, "the interface gets an address", func() bool { return len(h.listEntries(t)) > 0 })

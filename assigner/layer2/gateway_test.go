@@ -67,7 +67,9 @@ func TestSlowLookupDelaysOnlyTheRequest(t *testing.T) {
 	testutil.Eventually(t, "it is announced", func() bool { return heard() > 0 })
 	s.lb1.awaitRenewals(t, ip4, 1, 0)
 	listed <- []netip.Addr{router4}
-	testutil.Eventually(t, "the router knows the holder", func() bool { return s.router.neighbour(t, ip4) == s.lb1.mac })
+	testutil.Eventually(t, "the router knows the holder", func() bool {
+		return s.router.neighbour(t, ip4) == s.lb1.mac
+	})
 }
 
 // TestOnlyAClaimedAddressAsksTheGateway: a request from any other would draw the clients away from the next holder.

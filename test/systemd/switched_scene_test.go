@@ -41,7 +41,8 @@ func setUpSwitchedScene(t *testing.T, floatingIPs ...string) *switchedScene {
 	s.lb1, s.lb2, s.witness = s.machines[0], s.machines[1], s.machines[2]
 	s.witness.run("apt purge --yes haproxy")
 	balancers := s.machines[:2]
-	runOnAll(balancers, `sed -i 's/bind :80/&\n\tbind :::80 v6only/' /etc/haproxy/haproxy.cfg; systemctl restart haproxy`)
+	runOnAll(balancers, `sed -i 's/bind :80/&\n\tbind :::80 v6only/' /etc/haproxy/haproxy.cfg
+		systemctl restart haproxy`)
 	s.setUp()
 
 	// Setup puts the floating IP on the members' network, so the operator edits the file.
