@@ -157,7 +157,10 @@ func (s *switchedScene) wantServedWithin(limit time.Duration, ip string) {
 	if wait >= waitLimit {
 		s.t.FailNow()
 	}
-	if wait > limit && !hostHasStalled.Load() {
+	if hostHasStalled.Load() {
+		limit += 3 * time.Second // A stall may cost an election.
+	}
+	if wait > limit {
 		s.t.Errorf("want at most %v", limit)
 	}
 }
