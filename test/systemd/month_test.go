@@ -59,6 +59,10 @@ func TestMonthOnLayer2(t *testing.T) {
 	s := onLayer2(t)
 	s.setUp()
 	s.month()
+	const query = `count_over_time(buoy_findings{code="clients_missing"}[1d])`
+	if warnings, err := s.prometheus.query(t.Context(), query); err != nil || len(warnings) > 0 {
+		t.Errorf("clients have seemed to be missing: %v, %v", warnings, err)
+	}
 	s.checkFailover()
 }
 
