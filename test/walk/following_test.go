@@ -201,7 +201,7 @@ var (
 			s.mustRequest(fsm.RequestTransfer, s.lb(3))
 			s.wantNoMissingClients(5 * time.Minute)
 		}},
-		{"the clients stay away in a cloud", onShapes(rankedAndWitness), func(s *site) {
+		{"the clients stay away in a cloud", onShapes(ownNetwork.withProvider(hetzner)), func(s *site) {
 			s.loseClientsAtDrain()
 			s.wantNoMissingClients(5 * time.Minute)
 		}},
