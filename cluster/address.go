@@ -41,6 +41,7 @@ type address struct {
 	failingSince time.Time
 	lastError    string
 	lastCause    view.ErrorCause
+	refusals     refusalSeries
 	missing      bool // the cloud does not know the address
 	// pollsFail says that the cloud has accepted the move of the current call,
 	// and has failed to answer questions about it.
@@ -71,7 +72,9 @@ func (a *address) notePlacement(place placement.Placement, now time.Time) {
 	} else if why == fsm.ReasonHolding || why == fsm.ReasonMoving {
 		a.bridgedSince = time.Time{}
 	}
-	if a.target != place.Member {
+	// While the targets take turns, the next counts only from its attempt, so that the status agrees with the order.
+	awaitsTurn := a.failures > 0 && a.refusals.hasLongRefused(place.Member, now) && a.due.After(now)
+	if a.target != place.Member && !awaitsTurn {
 		a.target = place.Member
 		a.member = "" // even if the address was seen at the new target before, it may have left since
 		a.failures = 0

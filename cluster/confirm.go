@@ -58,4 +58,8 @@ func (l *loop) noteConfirmed(addr *address, order fsm.Order, outcome assigner.Ou
 	}
 	addr.due = addr.planVerification(l.cfg.VerifyInterval) //lab:next-look
 	addr.clearFailures()
+	addr.refusals = refusalSeries{}
+	if hasMoved {
+		l.lead.retryRefusedAddresses(now)
+	}
 }

@@ -67,6 +67,7 @@ type member struct {
 	*testCluster
 	name      string
 	self      fsm.Member
+	data      *datadir.Dir
 	node      *cluster.Node
 	transport *raft.InmemTransport
 	provider  *digitalocean.Provider
@@ -121,11 +122,12 @@ func newTestCluster(dir string, count int, ips []netip.Addr, prepare func(*dotes
 // restore makes the members' token valid.
 func (s *testCluster) restore() { s.cloud.AddToken("buoy", secret, dotest.AssignScopes()...) }
 
-func (s *testCluster) boot(i int, ips []netip.Addr) error {
+// newMember returns the member with the index i, connected to the others. It does not run yet.
+func (s *testCluster) newMember(i int, ips []netip.Addr) *member {
 	m := &member{testCluster: s, name: fmt.Sprintf("lb%d", i+1), ips: ips, done: make(chan error, 1)}
-	dir := datadir.Memory("web", m.name)
+	m.data = datadir.Memory("web", m.name)
 	m.self = fsm.Member{
-		ID: dir.ServerID(), Name: m.name, Address: fmt.Sprintf("10.0.0.%d:7400", i+1), Instance: fmt.Sprint(101 + i),
+		ID: m.data.ServerID(), Name: m.name, Address: fmt.Sprintf("10.0.0.%d:7400", i+1), Instance: fmt.Sprint(101 + i),
 		Role: fsm.RoleBalancer, Priority: 200 - 50*i, Preempt: true, Version: "test",
 	}
 	_, m.transport = raft.NewInmemTransportWithTimeout(raft.ServerAddress(m.self.Address), time.Second)
@@ -133,6 +135,11 @@ func (s *testCluster) boot(i int, ips []netip.Addr) error {
 		m.transport.Connect(raft.ServerAddress(other.self.Address), other.transport)
 		other.transport.Connect(raft.ServerAddress(m.self.Address), m.transport)
 	}
+	return m
+}
+
+func (s *testCluster) boot(i int, ips []netip.Addr) error {
+	m := s.newMember(i, ips)
 	dial := s.cloud.Dialer(101 + i)
 	var err error
 	m.provider, err = digitalocean.New(cloudhttp.Options{
@@ -148,11 +155,17 @@ func (s *testCluster) boot(i int, ips []netip.Addr) error {
 		return err
 	}
 	m.inner = assigner.New(m.provider, s.logger(m.name))
+	return m.run(testClaimer{m})
+}
+
+// run starts the member's node, with a healthy HAProxy. claimer is nil for a witness.
+func (m *member) run(claimer cluster.Claimer) (err error) {
+	s := m.testCluster
 	m.node, err = cluster.Open(cluster.Config{
-		Cluster: "web", Member: m.self, Dir: dir, Timing: wan, Logger: s.logger(m.name),
+		Cluster: "web", Member: m.self, Dir: m.data, Timing: wan, Logger: s.logger(m.name),
 		Transport: func(raft.ServerAddressProvider) peernet.RaftTransport { return m.transport },
-		Peers:     peers{s}, Linked: func(string) bool { return true }, Claimer: testClaimer{m},
-		FloatingIPs: ips, VerifyInterval: 30 * time.Second,
+		Peers:     peers{s}, Linked: func(string) bool { return true }, Claimer: claimer,
+		FloatingIPs: m.ips, VerifyInterval: 30 * time.Second,
 		Boottime: func() time.Duration { return time.Since(s.start) },
 	})
 	if err != nil {

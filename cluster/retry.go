@@ -28,11 +28,20 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 	if out.Away {
 		l.noteFoundElsewhere(a, o.IP, out.From, now)
 	}
-	isCauseOpen := l.self.faultOf(causeClaim) == "" || l.selfTest.hasNewOption(o.IP, l.published.Load().decision)
-	if isOwnFault(err) && isCauseOpen { // a self-test tells whether this node or the target is at fault
-		l.selfTest.requestAfter(err, fsm.Refusal{IP: o.IP, Member: o.To}, now)
+	if !l.cfg.Local { // Only a cloud limits the requests.
+		a.refusals.noteOutcome(o.To, out)
 	}
 	delay := retryDelay(a.failures, now.Sub(a.failingSince), err)
+	isCauseOpen := l.self.faultOf(causeClaim) == "" || l.selfTest.hasNewOption(o.IP, l.published.Load().decision)
+	switch {
+	case a.refusals.isLong(now):
+		delay = l.takeTurn(out, now).Sub(now)
+		if out.Declined {
+			l.tryNextTarget(o, err, now)
+		}
+	case isOwnFault(err) && isCauseOpen: // a self-test tells whether this node or the target is at fault
+		l.selfTest.requestAfter(err, fsm.Refusal{IP: o.IP, Member: o.To}, now)
+	}
 	a.failures++
 	a.due = now.Add(delay)
 	if o.Code == fsm.MoveDrift && a.external.leaveUntil.After(a.due) {

@@ -8,7 +8,8 @@ import (
 )
 
 // One move can take several orders, because the cloud refuses some or the leader changes. The log deletes a refused order, so every
-// node remembers the first one. Only the durations in the history depend on that.
+// node remembers the first one. The durations in the history depend on that, and the pace during a long
+// refusal (retry_refusal.go).
 
 // giveUpTime is how long an address must rest at its holder before its unfinished move counts as given up. A new leader takes a few
 // seconds to find out that the holder is lost.
@@ -17,6 +18,7 @@ const giveUpTime = 5 * time.Second
 // unfinishedMove is a move for which the cloud has not accepted an order yet.
 type unfinishedMove struct {
 	first        fsm.Order // with its time by this node's clock
+	began        time.Time // when the first order was made, even if a move with another cause has replaced that order
 	heldSince    time.Time // of the claim that the move is to replace
 	restingSince time.Time // since when the address seems to belong at its holder again
 }
@@ -27,7 +29,9 @@ func (l *loop) trackUnfinishedMoves(d placement.Decision, r reading) {
 		move, claim := l.unfinished[p.IP], r.state.Claims[p.IP]
 		o, isOpen := r.state.Orders[p.IP]
 		if isFirst := o.Earlier == 0 && o.Requests <= 1; isOpen && (isFirst || move.first.To == "") {
-			move = unfinishedMove{first: o.ByOurClock(), heldSince: claim.Since}
+			first := o.ByOurClock()
+			began := fsm.Earliest(move.began, first.At.Add(-first.Earlier))
+			move = unfinishedMove{first: first, began: began, heldSince: claim.Since}
 		}
 		knowsHolder := l.lead != nil || claim.Holder == r.leaderID || claim.Holder == l.cfg.Member.ID // A follower polls nobody.
 		isResting := knowsHolder && !isOpen && !p.Leave && p.Member == claim.Holder

@@ -1,0 +1,138 @@
+package cluster
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/fsm/placement"
+)
+
+const (
+	// longRefusalAge is the age of a move from which the cloud's refusal counts as long.
+	longRefusalAge = time.Minute
+	// hourlyRequests is how many requests a leader makes during a long refusal. Half of Hetzner's limit is 1,800, and
+	// the members' self-tests need a part of that.
+	hourlyRequests = 1440
+	// maxRequestInterval keeps the attempts frequent on a site whose addresses at rest need most of hourlyRequests.
+	maxRequestInterval = 5 * time.Second
+	// minTargetTime is how long a member stays the target while the cloud declines the claims for all members.
+	minTargetTime = 4 * time.Second
+)
+
+// refusalSeries is what a leader knows while the cloud declines the claims of an address, or shows an action on it. The
+// series ends when the address is confirmed.
+type refusalSeries struct {
+	since    time.Time // when the move was first ordered, perhaps by a former leader
+	targets  []string  // the IDs of the members for which this leader was refused
+	blameAt  time.Time // tryNextTarget does nothing before this time
+	declined bool      // the last call has ended with assigner.Outcome.Declined
+	locked   bool      // the last call has ended with assigner.Outcome.Locked
+}
+
+// isOld reports whether the move has been due for more than longRefusalAge.
+func (r refusalSeries) isOld(now time.Time) bool { return now.Sub(r.since) > longRefusalAge }
+
+// isLong reports whether the move is old, and the last call was refused.
+func (r refusalSeries) isLong(now time.Time) bool { return r.isOld(now) && (r.declined || r.locked) }
+
+// hasLongRefused reports whether the refusal is long, and the member id has been tried.
+func (r refusalSeries) hasLongRefused(id string, now time.Time) bool {
+	return r.isLong(now) && slices.Contains(r.targets, id)
+}
+
+// noteClaim notes that a claim begins now. Until the cloud has refused this leader, the series dates from the
+// unfinished move, or from the accepted order in the log. So it does not become short again under each new leader.
+func (r *refusalSeries) noteClaim(move unfinishedMove, logged fsm.Order, now time.Time) {
+	if len(r.targets) == 0 {
+		r.since = fsm.Earliest(now, move.began, logged.ByOurClock().Accepted)
+	}
+}
+
+// noteOutcome notes how a failed call for the member id has ended.
+func (r *refusalSeries) noteOutcome(id string, outcome assigner.Outcome) {
+	r.declined, r.locked = outcome.Declined, outcome.Locked
+	if (r.declined || r.locked) && !slices.Contains(r.targets, id) {
+		r.targets = append(r.targets, id)
+	}
+}
+
+// takeTurn returns when an address whose refusal is long is tried again, after an attempt with this outcome. All such
+// addresses take turns, and share what the verifications of the other addresses leave of hourlyRequests.
+func (l *loop) takeTurn(outcome assigner.Outcome, now time.Time) time.Time {
+	available := float64(hourlyRequests)
+	for _, addr := range l.lead.addresses {
+		if !addr.refusals.isLong(now) {
+			available -= 1 / l.cfg.VerifyInterval.Hours()
+		}
+	}
+	wait := min(time.Duration(float64(time.Hour)/max(available, 1)), maxRequestInterval)
+	if outcome.Locked || outcome.Away {
+		wait *= 2 // The attempt has read the lock and the holder, or has read the holder and written.
+	}
+	if l.lead.lastTurn.Before(now) {
+		l.lead.lastTurn = now
+	}
+	l.lead.lastTurn = l.lead.lastTurn.Add(wait)
+	return l.lead.lastTurn
+}
+
+// retryRefusedAddresses ends the wait of all addresses whose refusal is long. The cloud has just carried out a move, so
+// it may accept theirs too.
+func (s *leaderState) retryRefusedAddresses(now time.Time) {
+	s.lastTurn = time.Time{}
+	for _, addr := range s.addresses {
+		addr.refusals.blameAt = now.Add(minTargetTime) // That move may be why a claim has just been declined.
+		if addr.refusals.isLong(now) {
+			addr.due = now
+		}
+	}
+}
+
+// tryNextTarget blames the target of a declined order, so that placement.Decide chooses another member. After the last
+// member, it withdraws the blame, and the round begins again. It needs no self-test and no other leader, because the
+// cloud answers this node.
+func (l *loop) tryNextTarget(order fsm.Order, err error, now time.Time) {
+	decision := l.published.Load().decision
+	refusal := fsm.Refusal{IP: l.lead.findLeadingAddress(order, decision.First(), now), Member: order.To}
+	series := &l.lead.addresses[refusal.IP].refusals
+	if now.Before(series.blameAt) || l.lead.hasClaimFor(order.To) {
+		return // Another address that is moving to the member may be the cause.
+	}
+	if _, refusedByAll := (refusedOrders{refusal: err}).findAddressWithoutTarget(decision); refusedByAll == nil {
+		refusal.Until = now.Add(fsm.RefusedFor).UTC()
+		l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Refusal: &refusal})
+		series.blameAt = now.Add(minTargetTime)
+		return
+	}
+	for _, logged := range l.replica.State().Refusals {
+		if logged.IP == refusal.IP {
+			logged.Until = time.Time{}
+			l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Refusal: &logged})
+			series.blameAt = now.Add(minTargetTime)
+		}
+	}
+}
+
+// hasClaimFor reports whether a claim for the member id is under way.
+func (s *leaderState) hasClaimFor(id string) bool {
+	for _, addr := range s.addresses {
+		if addr.call != nil && addr.call.to == id {
+			return true
+		}
+	}
+	return false
+}
+
+// findLeadingAddress returns the first address if order follows it to a member for which the cloud declines both, and
+// otherwise the address of order. So the addresses try each member together, and do not end up on different members.
+func (s *leaderState) findLeadingAddress(order fsm.Order, first placement.Placement, now time.Time) netip.Addr {
+	if order.Other && first.Member == order.To {
+		if series := s.addresses[first.IP].refusals; series.declined && series.isOld(now) {
+			return first.IP
+		}
+	}
+	return order.IP
+}
