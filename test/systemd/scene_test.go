@@ -37,7 +37,7 @@ func (s *scene) bootOnDigitalOcean(latency time.Duration) *dotest.Server {
 func (s *scene) bootDroplets(cloud *dotest.Server) {
 	t := s.t
 	t.Helper()
-	s.certificate, s.first, s.deliver = serveAPI(t, router, cloud.API()), apiToken, toDroplet(cloud)
+	s.certificate, s.first, s.deliver = serveAPI(t, router, s.countRequests(cloud.API())), apiToken, toDroplet(cloud)
 	s.renewToken = func() {
 		cloud.AddToken("next", nextToken, dotest.AssignScopes()...)
 		runOnAll(s.machines, "echo "+nextToken+" >/etc/buoy/do-token")
