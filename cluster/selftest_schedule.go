@@ -18,8 +18,8 @@ const (
 	selfTestRetryDelay = 15 * time.Second
 )
 
-// restartGap is for how long a member that has served is still taken to serve. It is as long as it can be, if a link
-// that returns is to be used within three seconds.
+// restartGap is for how long a member that has stopped serving may only be restarting its HAProxy or its daemon. The
+// third tick after the last one at which it served is the first to exceed it.
 const restartGap = 2*tickInterval + tickInterval/2
 
 // selfTest is the schedule of this node's tests of itself.
@@ -30,8 +30,9 @@ type selfTest struct {
 	isUrgent  bool          // clients wait for this node, so one self-test is to run before it is due
 	requested bool          // a call of the Claimer has failed since the last self-test, perhaps through this node's fault
 	refusals  refusedOrders // since the last self-test
-	// otherServedAt is when another member was last seen to serve while this node could not claim. Only layer2 sets it.
-	otherServedAt time.Time
+	// lastServer is the other member that was last seen to serve while this node could not claim with layer2.
+	lastServer   string
+	lastServedAt time.Time
 	// refusedOptions is set while this node counts as unable to write only because the cloud has refused all of these members.
 	refusedOptions map[netip.Addr][]string
 	timesBlamed    int // calls of takeBlame since a write has succeeded
@@ -59,9 +60,6 @@ func (s *selfTest) startIfDue(now time.Time, isNeeded bool, hasNewToken func() b
 	s.running = !now.Before(s.due) || s.isUrgent || hasNewToken()
 	return s.running
 }
-
-// isOtherServing reports whether another member serves with layer2, or may only be restarting its HAProxy or daemon.
-func (s *selfTest) isOtherServing(now time.Time) bool { return now.Sub(s.otherServedAt) < restartGap }
 
 // noteResult schedules the next self-test, and returns the orders that were refused before this one ended. The delay does not grow
 // while the node awaits its new public address.

@@ -148,6 +148,34 @@ var onlyCarrierReturns = []history{
 		s.lb(2).setFaults(haproxyDies)
 		s.wantFirstAddressServed(servedAfterElection)
 	}},
+	{"a carrier returns before the members' network, without the second address", onShapes(dualStack), func(s *site) {
+		s.lb(1).changeLink(noCarrier)
+		s.wantHolder(s.lb(2), 10*time.Second)
+		s.lb(1).setFaults(func(f *faults) { f.isolated, f.unclaimable = true, s.ips[1] })
+		s.lb(1).changeLink(publicWorks)
+		s.advance(50 * time.Second)
+		s.lb(1).setFaults(func(f *faults) { f.isolated = false })
+		s.wantMoves(0, 30*time.Second)
+	}},
+	{"a carrier returns while the holder lacks the second address too", onShapes(dualStack), func(s *site) {
+		for _, m := range s.machines {
+			m.setFaults(func(f *faults) { f.unclaimable = s.ips[1] })
+		}
+		s.lb(1).changeLink(noCarrier)
+		s.advance(10 * time.Second)
+		s.lb(1).changeLink(publicWorks)
+		s.advance(70 * time.Second)
+		s.holderOf(s.ips[0]).setFaults(haproxyDies)
+		s.wantFirstAddressServed(time.Second)
+	}},
+	{"the carriers go in turn, and the first returns", switchedSites[:1], func(s *site) {
+		s.lb(1).changeLink(noCarrier)
+		s.advance(6 * time.Second)
+		s.lb(2).changeLink(noCarrier)
+		s.advance(1500 * time.Millisecond)
+		s.lb(1).changeLink(publicWorks)
+		s.wantServedForGood(servedAfterReturn)
+	}},
 	{"a backend that fails everywhere does not hasten the failback", blockedPortSites, func(s *site) {
 		for _, m := range s.machines {
 			m.setBackends(true, backends[len(backends)-1])
