@@ -172,7 +172,7 @@ var onlyCarrierReturns = []history{
 		s.lb(1).changeLink(noCarrier)
 		s.advance(6 * time.Second)
 		s.lb(2).changeLink(noCarrier)
-		s.advance(1500 * time.Millisecond)
+		s.advance(500 * time.Millisecond)
 		s.lb(1).changeLink(publicWorks)
 		s.wantServedForGood(servedAfterReturn)
 	}},
