@@ -68,11 +68,13 @@ func (l *link) choosePlacement(index int, ip netip.Addr, mayShare bool) placemen
 
 // hasLostAddress reports whether ip is certainly not on the interface with this index.
 func (l *link) hasLostAddress(index int, ip netip.Addr) bool {
-	// A route is much cheaper to look up than the list of all addresses, of which there may be thousands. The lookup
-	// names the interface, which selects the table of its VRF.
-	routes, _ := l.nl.RouteGetWithOptions(ip.AsSlice(), &netlink.RouteGetOptions{OifIndex: index, FIBMatch: true})
-	if len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL && routes[0].LinkIndex == index {
-		return false
+	// A route is much cheaper to look up than the list of all addresses, of which there may be thousands. The first
+	// lookup names the interface, which selects the table of its VRF. Only the second works if the interface is down.
+	for _, via := range []int{index, 0} {
+		routes, _ := l.nl.RouteGetWithOptions(ip.AsSlice(), &netlink.RouteGetOptions{OifIndex: via, FIBMatch: true})
+		if len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL && routes[0].LinkIndex == index {
+			return false
+		}
 	}
 	list, err := l.listAddresses()
 	return err == nil && findEntry(list, index, ip) == nil

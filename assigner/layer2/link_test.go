@@ -1,0 +1,75 @@
+package layer2
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/buoy-lb/buoy/test/testutil"
+)
+
+// claimMany claims n addresses that follow first, and returns them.
+func claimMany(t *testing.T, p *Provider, first netip.Addr, n int) (ips []netip.Addr) {
+	t.Helper()
+	for ip := first.Next(); len(ips) < n; ip = ip.Next() {
+		claim(t, p, ip, 1)
+		ips = append(ips, ip)
+	}
+	return ips
+}
+
+// TestManyAddressesOutlastAFlush: if each keeper listed all addresses, the renewals would come too late.
+func TestManyAddressesOutlastAFlush(t *testing.T) {
+	testutil.VerySlow(t)
+	for _, first := range []string{"192.0.2.100", "2001:db8::100"} {
+		t.Run(first, func(t *testing.T) {
+			lb1 := newSegment(t, "lb1")[0]
+			other := &netlink.Veth{LinkAttrs: linkAttrs("other"), PeerName: "peer"}
+			must(t, netlink.LinkAdd(other))
+			t.Cleanup(func() { _ = netlink.LinkDel(other) })
+			for i := range 2000 {
+				own := &net.IPNet{IP: net.IPv4(10, 0, byte(i>>8), byte(i)), Mask: net.CIDRMask(32, 32)}
+				must(t, netlink.AddrAdd(other, &netlink.Addr{IPNet: own}))
+			}
+			p := newProvider(t, Options{})
+			ips := claimMany(t, p, netip.MustParseAddr(first), 100)
+			wantAllBack := func(when string) {
+				t.Helper()
+				testutil.Eventually(t, when+", each address is on the interface", func() bool {
+					for _, ip := range ips {
+						if p.findKeeper(ip) == nil {
+							t.Fatalf("%s, %s is given up", when, ip)
+						}
+					}
+					list := lb1.listEntries(t)
+					return len(slices.DeleteFunc(list, isForeign)) == len(ips)
+				})
+			}
+			lb1.down(t)
+			time.Sleep(3 * lifetime)
+			lb1.up(t)
+			wantAllBack("after the interface was down")
+			lb1.flush(t)
+			wantAllBack("after a flush")
+		})
+	}
+}
+
+// TestRenewalsListNoAddresses: an interface may stay down for long, and a machine may have thousands of addresses.
+func TestRenewalsListNoAddresses(t *testing.T) {
+	testutil.Slow(t)
+	lb1 := newSegment(t, "lb1")[0]
+	p := newProvider(t, Options{})
+	claim(t, p, ip4, 1)
+	before := p.link.listed.begun.Load()
+	lb1.awaitRenewals(t, ip4, 1, 0)
+	lb1.down(t)
+	lb1.awaitRenewals(t, ip4, 2, 0)
+	if lists := p.link.listed.begun.Load() - before; lists > 0 {
+		t.Errorf("the addresses were listed %d times", lists)
+	}
+}
