@@ -21,10 +21,11 @@
 // or is claimed on a flushed interface, waits on lo (flush.go). It is renewed and announced there as usual. It moves to
 // the interface when that is usable and has an address of the machine's own, or has been usable without one for a
 // second. An IPv6 link-local address does not count. On lo, the kernel accepts the clients' packets, except in a VRF.
-// But it answers no neighbour solicitation, and no ARP request if arp_ignore is set. If IPv6 is off on lo, an IPv6
-// address lapses during that wait. Linux cannot renew an address without also adding it, so a flush goes unnoticed if
-// it falls into the microseconds between a renewal's check and its write. With 100 addresses on a busy machine, that is
-// about one flush in a hundred.
+// But it answers no neighbour solicitation, and no ARP request if arp_ignore is set. An address that lo refuses, as
+// when IPv6 is off there, goes to the interface without a wait, and may keep NetworkManager away.
+//
+// Linux cannot renew an address without also adding it, so a flush goes unnoticed if it falls into the microseconds
+// between a renewal's check and its write. With 100 addresses on a busy machine, that is about one flush in a hundred.
 //
 // With keep_without_majority, a former leader does not release its addresses, but hands them to the guard.
 // The keeper then renews them without announcements. The guard listens and probes, and removes an address

@@ -66,6 +66,16 @@ func (l *link) choosePlacement(index int, ip netip.Addr, mayShare bool) placemen
 	return onInterface
 }
 
+// placeAddress adds or renews ip like addAddress, and returns where it is. An address that cannot wait on lo, as when
+// IPv6 is off there, goes to the interface at once.
+func (l *link) placeAddress(index int, ip netip.Addr, wanted placement) (placement, error) {
+	err := l.addAddress(index, ip, wanted)
+	if err != nil && wanted == waitingOnLoopback {
+		return onInterface, l.addAddress(index, ip, onInterface)
+	}
+	return wanted, err
+}
+
 // hasLostAddress reports whether ip is certainly not on the interface with this index.
 func (l *link) hasLostAddress(index int, ip netip.Addr) bool {
 	// A route is much cheaper to look up than the list of all addresses, of which there may be thousands. The first

@@ -246,6 +246,25 @@ func TestLapsesIfTheInterfaceRefusesTheAddress(t *testing.T) {
 	testutil.Eventually(t, "it is given up", func() bool { return p.findKeeper(ip6) == nil })
 }
 
+// TestIPv6OffOnLoopback: an address that cannot wait on lo goes to the interface, in a claim and after a removal.
+func TestIPv6OffOnLoopback(t *testing.T) {
+	testutil.Slow(t)
+	lb1 := newSegment(t, "lb1")[0]
+	const setting = "/proc/sys/net/ipv6/conf/lo/disable_ipv6"
+	must(t, os.WriteFile(setting, []byte("1"), 0o644))
+	t.Cleanup(func() { must(t, os.WriteFile(setting, []byte("0"), 0o644)) })
+	log, text := logged()
+	p := newProvider(t, Options{Logger: log})
+	lb1.flush(t)
+	claim(t, p, ip6, 1)
+	lb1.awaitOnInterface(t, ip6)
+
+	lb1.configure(t)
+	lb1.del(t, ip6)
+	lb1.awaitOnInterface(t, ip6)
+	testutil.Eventually(t, "the removal is logged", func() bool { return contains(text, "another program") })
+}
+
 // BenchmarkRenewals reports the share of a core that 20 floating IPs take on a machine with 2,000 other addresses.
 func BenchmarkRenewals(b *testing.B) {
 	if err := testutil.CheckPrivileges(testutil.MakeNetworks); err != nil {
