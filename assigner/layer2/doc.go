@@ -4,9 +4,9 @@
 //
 // Some routers ignore announcements. So each announcement of the first minute is followed by an ordinary ARP request or
 // a neighbour solicitation, from the address to the interface's gateways of the same family (gateway.go). These are
-// the gateways of its widest routes in any routing table, whether or not they are in the address's subnet. A router
-// through which this interface has no such route gets only the announcements. Other machines read an ARP request from
-// the address as an announcement, and the answer goes only to this machine.
+// the first two gateways of its widest routes in any routing table, whether or not they are in the address's subnet.
+// Any other router gets only the announcements. Other machines read an ARP request from the address as an announcement,
+// and the answer goes only to this machine.
 //
 // The holder is found by an ARP probe (RFC 5227) or a neighbour solicitation (RFC 4861), and is named
 // by its MAC address. If another machine answers, it counts as the holder even if this machine has the

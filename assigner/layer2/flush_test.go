@@ -246,6 +246,43 @@ func TestLapsesIfTheInterfaceRefusesTheAddress(t *testing.T) {
 	testutil.Eventually(t, "it is given up", func() bool { return p.findKeeper(ip6) == nil })
 }
 
+// TestAnnouncedAgainOnlyOnArrival: some switches shut a port at 15 ARP packets a second.
+func TestAnnouncedAgainOnlyOnArrival(t *testing.T) {
+	testutil.Slow(t)
+	lb1 := newSegment(t, "lb1")[0]
+	p := newProvider(t, Options{})
+	wantRenewal := func(name string, from, to placement, wantRestart bool) {
+		t.Helper()
+		now := clock.Boottime()
+		k := &keeper{
+			ip: ip4, link: p.link, finder: p.finder, log: p.log, place: from,
+			renewedAt: now + testutil.Patience, seriesStart: now, announced: len(firstAnnouncements),
+		}
+		k.renewAddress()
+		if hasRestarted := k.announced == 1; k.place != to || hasRestarted != wantRestart {
+			t.Errorf("%s: the placement is %d, and the announcements have begun again: %v", name, k.place, hasRestarted)
+		}
+	}
+	wantRenewal("removed", onInterface, waitingOnLoopback, false)
+	wantRenewal("the wait has ended", waitingOnLoopback, onInterface, true)
+	wantRenewal("at rest", onInterface, onInterface, false)
+	lb1.del(t, ip4)
+	wantRenewal("keepalived has let go", sharedOnLoopback, onInterface, true)
+	must(t, p.Release(t.Context(), ip4))
+}
+
+// TestClaimOnLoopbackIsAnnounced: the machine accepts the clients' packets during the wait.
+func TestClaimOnLoopbackIsAnnounced(t *testing.T) {
+	testutil.Slow(t)
+	hosts := newSegment(t, "lb1", "lb2")
+	heard := hosts[1].hear(t, ip4, hosts[0].mac)
+	p := newProvider(t, Options{})
+	hosts[0].flush(t)
+	p.link.flush.end = clock.Boottime() + time.Hour
+	claim(t, p, ip4, 1)
+	testutil.Eventually(t, "it is announced", func() bool { return heard() > 0 })
+}
+
 // TestIPv6OffOnLoopback: an address that cannot wait on lo goes to the interface, in a claim and after a removal.
 func TestIPv6OffOnLoopback(t *testing.T) {
 	testutil.Slow(t)

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// maxGateways limits the broadcasts on an interface that has no default route, but many routes to other machines.
-	maxGateways = 8
+	// maxGateways allows for a pair of routers. Each gateway costs a broadcast for each address, and some switches shut
+	// a port at 15 ARP packets a second.
+	maxGateways = 2
 	// maxLookupAge is how long the addresses share a finished lookup. It is shorter than the time between two
 	// announcements, so that each of them finds a route that has been added since the last.
 	maxLookupAge = 500 * time.Millisecond
