@@ -23,11 +23,18 @@ type flushTimer struct {
 	end time.Duration // the boot time at which the wait ends; 0 if the wait has not begun
 }
 
-// reset makes the next wait start again. It is called when the interface is unusable, or has lost a floating IP.
+// reset makes the next wait start again. It is called when the interface is unusable.
 func (f *flushTimer) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.end = 0
+}
+
+// restart begins a new wait. It is called when the usable interface has lost a floating IP.
+func (f *flushTimer) restart() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.end = clock.Boottime() + flushWait
 }
 
 // noteAddresses takes the addresses of all interfaces, and reports whether the usable interface with this index is to

@@ -246,6 +246,23 @@ func TestLapsesIfTheInterfaceRefusesTheAddress(t *testing.T) {
 	testutil.Eventually(t, "it is given up", func() bool { return p.findKeeper(ip6) == nil })
 }
 
+// TestWaitBeginsAtOnce: the kernel answers no neighbour solicitation during the wait, so it must not begin late.
+func TestWaitBeginsAtOnce(t *testing.T) {
+	testutil.Slow(t)
+	lb1 := newSegment(t, "lb1")[0]
+	lb1.flush(t)
+	p := newProvider(t, Options{})
+	if p.link.flush.end == 0 {
+		t.Error("the wait has not begun with the provider")
+	}
+	removedAt := clock.Boottime()
+	k := &keeper{ip: ip6, link: p.link, place: onInterface}
+	k.chooseNextPlacement(lb1.link(t).Attrs().Index)
+	if p.link.flush.end < removedAt+flushWait {
+		t.Error("the wait has not begun with the renewal that missed the address")
+	}
+}
+
 // TestAnnouncedAgainOnlyOnArrival: some switches shut a port at 15 ARP packets a second.
 func TestAnnouncedAgainOnlyOnArrival(t *testing.T) {
 	testutil.Slow(t)
