@@ -20,9 +20,13 @@
 // NetworkManager does not configure a flushed interface on which it finds an address. So an address that was removed,
 // or is claimed on a flushed interface, waits on lo (flush.go). It is renewed and announced there as usual. It moves to
 // the interface when that is usable and has an address of the machine's own, or has been usable without one for a
-// second. An IPv6 link-local address does not count. On lo, the kernel accepts the clients' packets, except in a VRF.
-// But it answers no neighbour solicitation, and no ARP request if arp_ignore is set. An address that lo refuses, as
-// when IPv6 is off there, goes to the interface without a wait, and may keep NetworkManager away.
+// second. An IPv6 link-local address does not count. So a NetworkManager that is more than a second late when the
+// carrier returns still finds the address, and stays away. It may also do so if lo refuses the address, as when IPv6 is
+// off there, because the address then goes to the interface without a wait.
+//
+// While the address is on lo, the kernel accepts the clients' packets, with two exceptions: in a VRF, and if rp_filter
+// is on, strict or loose, and the interface has no IPv4 address. But it answers no neighbour solicitation, and no ARP
+// request if arp_ignore is set.
 //
 // Linux cannot renew an address without also adding it, so a flush goes unnoticed if it falls into the microseconds
 // between a renewal's check and its write. With 100 addresses on a busy machine, that is about one flush in a hundred.
