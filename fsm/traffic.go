@@ -16,7 +16,7 @@ type Traffic string
 const (
 	// TrafficUnseen means that the balancer is a standby, or has seen no client yet.
 	TrafficUnseen Traffic = "unseen"
-	// TrafficFrequent and TrafficSparse mean that the holder has had regular clients within the last minute.
+	// TrafficFrequent and TrafficSparse mean that the holder has regular clients, or had them at most a minute ago.
 	TrafficFrequent Traffic = "frequent"
 	TrafficSparse   Traffic = "sparse"
 	// TrafficIrregular means that no client is overdue, and none can be expected at the next holder: clients have come,
@@ -50,7 +50,8 @@ type ExpectedClients struct {
 	AreLongMissing bool `json:"long_missing,omitempty"`
 }
 
-// Timeout returns how long a holder waits for the first of these clients. That is at least twelve of their usual gaps.
+// Timeout returns how long a holder waits for the first of these clients. That is at least twelve of the average gaps
+// between the last five that were regular. They may still have been the end of a burst.
 func (e ExpectedClients) Timeout() time.Duration {
 	if e.AreSparse {
 		return 3 * time.Minute

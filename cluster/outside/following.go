@@ -14,6 +14,9 @@ import (
 const (
 	// frequentGap is the longest average gap between regular clients that are not sparse.
 	frequentGap = 5 * time.Second
+	// minRegularTime is how long even a short burst of clients stays regular. That is longer than it takes to find a
+	// fault that has stopped them.
+	minRegularTime = 25 * time.Second
 	// longMissingAfter is a little shorter than the delay of the alert, so that the Raft log knows of the alert when
 	// people get it.
 	longMissingAfter = view.FindingAlertDelay - 3*roundInterval
@@ -25,8 +28,8 @@ type holderTurn struct {
 	traffic fsm.Traffic
 	// servingSince is since when clients could connect. It is zero while they cannot.
 	servingSince time.Time
-	// regularAt and frequentAt are the last times at which a client has made the traffic regular, and frequent.
-	regularAt, frequentAt time.Time
+	// regularUntil and frequentUntil say how long the traffic stays regular, and frequent, without a further client.
+	regularUntil, frequentUntil time.Time
 	// warnedSince is since when the status has shown the warning. A fault of this holder hides the warning.
 	warnedSince time.Time
 }
@@ -58,12 +61,16 @@ func (w *Watcher) updateTurn(turn *holderTurn, ip netip.Addr, now time.Time) {
 		turn.servingSince, turn.warnedSince = time.Time{}, time.Time{}
 		return
 	}
-	turn.servingSince = fsm.Earliest(turn.servingSince, now)
 	expected, ports := w.state.ExpectedClients[ip], w.traffic.listPorts(ip)
+	clients := w.traffic.sumPorts(ip, ports)
+	if w.isCutOff(ip, clients.arrivals.last(), now) {
+		turn.servingSince, turn.warnedSince = now, time.Time{} // The next new client shows that the fault is over.
+		return
+	}
+	turn.servingSince = fsm.Earliest(turn.servingSince, now)
 	if expected.AreMissing {
 		turn.warnedSince = fsm.Earliest(turn.warnedSince, now)
 	}
-	clients := w.traffic.sumPorts(ip, ports)
 	turn.noteActivity(clients.activity)
 	// The first sample has no arrivals. Its activity does not count either, because connections may be left from an
 	// earlier turn.
@@ -74,9 +81,9 @@ func (w *Watcher) updateTurn(turn *holderTurn, ip netip.Addr, now time.Time) {
 	seesAllClients := len(ports) > 0 && w.traffic.isComplete && !w.traffic.hidden
 	wasMailed := expected.AreMissing && now.Sub(turn.warnedSince) >= longMissingAfter
 	switch {
-	case now.Sub(turn.frequentAt) < activityWindow:
+	case now.Before(turn.frequentUntil):
 		turn.traffic = fsm.TrafficFrequent
-	case now.Sub(turn.regularAt) < activityWindow:
+	case now.Before(turn.regularUntil):
 		turn.traffic = fsm.TrafficSparse
 	case wasReached, isOverdue && !seesAllClients:
 		turn.traffic = fsm.TrafficIrregular
@@ -87,14 +94,29 @@ func (w *Watcher) updateTurn(turn *holderTurn, ip netip.Addr, now time.Time) {
 	}
 }
 
-// noteActivity notes whether the latest event has made the traffic regular, and frequent.
+// isCutOff reports whether this holder is known to be unreachable at ip, where the last new client came at arrivedAt.
+// A kernel fault does not count if clients have come in spite of it, because a network may be designed that way.
+func (w *Watcher) isCutOff(ip netip.Addr, arrivedAt, now time.Time) bool {
+	if watch := w.clientWatches[ip]; watch != nil && watch.result == fsm.VisitsNone {
+		return true
+	}
+	history := w.kernelHistories[ip]
+	if history == nil {
+		return false
+	}
+	fault, _ := history.faultToReport(ip, now)
+	return fault.Lasting && arrivedAt.Before(history.faultSince.Add(sampleDelay))
+}
+
+// noteActivity notes whether the latest event has made the traffic regular, and frequent. It stays so for as long as it
+// has lasted, up to a minute, so that a single burst on a quiet site is soon forgotten.
 func (t *holderTurn) noteActivity(activity eventTimes) {
 	if len(activity) < minRegularEvents {
 		return
 	}
-	t.regularAt = activity.last()
+	t.regularUntil = activity.last().Add(max(activity.last().Sub(activity[0]), minRegularTime))
 	span := activity.last().Sub(activity[len(activity)-minRegularEvents])
 	if span.Round(roundInterval) <= (minRegularEvents-1)*frequentGap {
-		t.frequentAt = activity.last()
+		t.frequentUntil = t.regularUntil
 	}
 }
