@@ -93,6 +93,8 @@ type Event struct {
 	Stages Stages
 	// Finding is the code of the finding in an EventFinding.
 	Finding string
+	// Address is the floating IP of an EventFinding, if that finding has an alert for each address.
+	Address netip.Addr
 
 	// State is the node's state, empty before the first EventRole. Was is the previous state.
 	State, Was VRRP

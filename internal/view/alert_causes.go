@@ -1,6 +1,7 @@
 package view
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -24,11 +25,21 @@ func (f Finding) NameAlert() (kind fsm.EventKind, subject string) {
 	return kind, subject
 }
 
+// AlertAddress returns the fsm.Event.Address of f. Missing clients have an alert for each address, because the warning
+// about an address that nobody uses any more never ends.
+func (f Finding) AlertAddress() netip.Addr {
+	if f.Code == ClientsMissing {
+		return f.Address
+	}
+	return netip.Addr{}
+}
+
 // FindAlertCause returns the worst finding behind the problem that e is about, or false if s has none.
 func (s Status) FindAlertCause(e fsm.Event) (Finding, bool) {
 	for _, f := range slices.Concat(s.ShownProblems(), s.Problems, s.Findings) {
 		kind, subject := f.NameAlert()
-		isSameFinding := e.Kind == fsm.EventFinding && string(f.Code) == e.Finding && f.Member == e.Subject
+		isSameFinding := e.Kind == fsm.EventFinding && string(f.Code) == e.Finding && f.Member == e.Subject &&
+			f.AlertAddress() == e.Address
 		if isSameFinding || (kind == e.Kind && subject == e.Subject) {
 			return f, true
 		}
@@ -44,7 +55,7 @@ func (s Status) MayHideProblem(e fsm.Event) bool {
 	case e.Kind == fsm.EventFinding && e.Finding == string(NoSpare) && s.Next == nil:
 		return true // The drained standby is off, for example.
 	case e.Kind == fsm.EventFinding && e.Finding == string(ClientsMissing):
-		return s.hasMissingClients() // Only a client ends this problem, at whichever holder.
+		return s.hasMissingClients(e.Address) // Only a client ends this problem, at whichever holder.
 	case e.Kind == fsm.EventFinding:
 		return m.CannotServe()
 	case e.Kind == fsm.EventUnreachable:

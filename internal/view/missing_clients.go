@@ -2,6 +2,7 @@ package view
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -47,7 +48,7 @@ func (s Status) wasAlertedBefore(f Finding) bool {
 	})
 }
 
-// hasMissingClients reports whether the clients of an address are missing, even if no finding says so any more.
-func (s Status) hasMissingClients() bool {
-	return slices.ContainsFunc(s.Addresses, func(ip Address) bool { return ip.MissingClients != nil })
+// hasMissingClients reports whether the clients of addr are missing, even if no finding says so any more.
+func (s Status) hasMissingClients(addr netip.Addr) bool {
+	return slices.ContainsFunc(s.Addresses, func(ip Address) bool { return ip.IP == addr && ip.MissingClients != nil })
 }
