@@ -17,8 +17,10 @@ import (
 const noClients = 1000 * time.Hour
 
 var (
-	mailingSite      = onShapes(ownNetwork.withAlerts())
-	mailingThree     = onShapes(threeRanked.withProvider(layer2).withAlerts())
+	mailingSite         = onShapes(ownNetwork.withAlerts())
+	mailingThree        = onShapes(threeRanked.withProvider(layer2).withAlerts())
+	mailingTwoAddresses = onShapes(withTwoAddresses(ownNetwork).withAlerts())
+
 	followingClients = []history{
 		{"the clients stay away after a drain, until one returns", mailingSite, func(s *site) {
 			s.loseClientsAtDrain()
@@ -88,13 +90,18 @@ var (
 			s.wantHolder(s.lb(2), time.Minute)
 			s.wantMissingClientsAfter(time.Minute, s.lb(2))
 		}},
-		{"the clients of two addresses stay away", onShapes(withTwoAddresses(ownNetwork).withAlerts()), func(s *site) {
+		{"the clients of two addresses stay away", mailingTwoAddresses, func(s *site) {
 			s.loseClientsAtDrain()
 			s.advance(10 * time.Minute)
 			if found := listMissingClients(s.status()); len(found) != 2 {
 				s.failf("want a warning for each address: %s", s.describe())
 			}
+			s.mustRequest(fsm.RequestUndrain, s.lb(1))
+			s.advance(12 * time.Minute)
 			s.wantMailsAboutClients(1, 0)
+			s.setClientGap(0)
+			s.advance(time.Minute)
+			s.wantMailsAboutClients(1, 2)
 		}},
 		{"sparse clients get more time", mailingSite, func(s *site) {
 			s.setClientGap(10 * time.Second)
@@ -182,6 +189,86 @@ var (
 			s.advance(3 * time.Minute)
 			s.loseClientsAtDrain()
 			s.wantNoMissingClients(5 * time.Minute)
+		}},
+		{"a burst of clients has ended before the move", mailingSite, func(s *site) {
+			s.sendBurst(6 * time.Second)
+			s.advance(30 * time.Second)
+			s.loseClientsAtDrain()
+			s.wantNoMissingClients(5 * time.Minute)
+		}},
+		{"new clients stop some seconds before the move", mailingSite, func(s *site) {
+			s.sendBurst(10 * time.Second)
+			s.advance(21 * time.Second)
+			s.loseClientsAtDrain()
+			s.wantMissingClientsAfter(time.Minute, s.lb(2))
+		}},
+		{"lasting clients stop long before the move", mailingSite, func(s *site) {
+			s.sendBurst(time.Minute)
+			s.advance(50 * time.Second)
+			s.loseClientsAtDrain()
+			s.wantMissingClientsAfter(time.Minute, s.lb(2))
+		}},
+		{"a real fault comes first in the status", mailingSite, func(s *site) {
+			s.loseClientsAtDrain()
+			s.advance(2 * time.Minute)
+			if s.status().Problems[0].Code != view.ClientsMissing {
+				s.failf("want the guess before the warning about the drain: %s", s.describe())
+			}
+			s.lb(3).powerOff()
+			s.advance(time.Minute)
+			s.wantMissingClients(s.lb(2))
+			if s.status().Problems[0].Code != view.Unanswered {
+				s.failf("want the guess after the lost member: %s", s.describe())
+			}
+		}},
+		{"the former holder has long had no carrier", mailingSite, moveLongAfter(noCarrier)},
+		{"the former holder has long had no route", mailingSite, moveLongAfter(noRoute)},
+		{"the former holder has long had a dead link", mailingSite, moveLongAfter(cablePulled)},
+		{"the former holder has long had a closed firewall", mailingSite, moveLongAfter(firewallShut)},
+		{"the former holder was cut off during a pause", mailingSite, func(s *site) {
+			s.mustRequest(fsm.RequestPause, nil)
+			s.lb(1).changeLink(cablePulled)
+			s.setClientGap(noClients)
+			s.advance(90 * time.Second)
+			s.mustRequest(fsm.RequestResume, nil)
+			s.wantHolder(s.lb(2), time.Minute)
+			s.wantMissingClientsAfter(time.Minute, s.lb(2))
+		}},
+		{"a closed firewall delays the mail, and the address moves on", mailingSite, func(s *site) {
+			s.loseClientsAtDrain()
+			s.advance(4 * time.Minute)
+			s.lb(2).changeLink(firewallShut)
+			s.advance(time.Minute)
+			s.lb(2).changeLink(publicWorks)
+			s.advance(150 * time.Second)
+			s.mustRequest(fsm.RequestUndrain, s.lb(1))
+			s.advance(12 * time.Minute)
+			s.wantMailsAboutClients(1, 0)
+		}},
+		{"an election comes before the mail, and a move after it", mailingSite, func(s *site) {
+			s.loseClientsAtDrain()
+			s.advance(4 * time.Minute)
+			s.lb(3).forceElection()
+			s.advance(150 * time.Second)
+			s.mustRequest(fsm.RequestUndrain, s.lb(1))
+			s.advance(12 * time.Minute)
+			if mails := s.countMails("no client has reached"); mails < 1 || mails > 2 {
+				s.failf("%d mails, want one, and at worst one repetition", mails)
+			}
+		}},
+		{"the mail about one address does not stand for a later one", mailingTwoAddresses, func(s *site) {
+			s.locked(func() { s.unvisited = s.ips[1] })
+			s.mustRequest(fsm.RequestDrain, s.lb(1))
+			s.advance(8 * time.Minute)
+			s.wantMailsAboutClients(1, 0)
+			s.mustRequest(fsm.RequestUndrain, s.lb(1))
+			s.advance(15 * time.Minute)
+			s.loseClientsAtDrain()
+			s.advance(7 * time.Minute)
+			s.wantMailsAboutClients(2, 0)
+			s.setClientGap(0)
+			s.advance(time.Minute)
+			s.wantMailsAboutClients(2, 1)
 		}},
 		{"the clients leave at a restart that moves nothing", mailingSite, func(s *site) {
 			s.mustRequest(fsm.RequestDrain, s.lb(2))
@@ -277,6 +364,28 @@ func (s *site) sendOneClient() {
 	s.setClientGap(time.Since(s.start) - time.Second) // The next client would come when the site is twice as old.
 	s.advance(2 * time.Second)
 	s.setClientGap(noClients)
+}
+
+// sendBurst makes the site quiet, and then lets clients come all the time for duration.
+func (s *site) sendBurst(duration time.Duration) {
+	s.setClientGap(noClients)
+	s.advance(3 * time.Minute)
+	s.setClientGap(0)
+	s.advance(duration)
+	s.setClientGap(noClients)
+}
+
+// moveLongAfter returns a history in which the address leaves its holder long after fault, and no client follows.
+func moveLongAfter(fault publicFault) func(*site) {
+	return func(s *site) {
+		s.mustRequest(fsm.RequestDrain, s.lb(2))
+		s.lb(1).changeLink(fault)
+		s.advance(2 * time.Minute) // An old connection outlasts a closed firewall for a while.
+		s.setClientGap(noClients)
+		s.mustRequest(fsm.RequestUndrain, s.lb(2))
+		s.wantHolder(s.lb(2), time.Minute)
+		s.wantMissingClientsAfter(time.Minute, s.lb(2))
+	}
 }
 
 // loseClientsAtDrain drains lb1, and lets no client reach lb2, which gets the address.

@@ -287,6 +287,9 @@ const oldConnectionTime = 45 * time.Second
 func (n publicNetwork) Sample(q outside.Query) (outside.Sample, error) {
 	s := outside.Sample{IsComplete: true}
 	for i, at := range q.At {
+		if n.checkLocked(func() bool { return at.Addr() == n.unvisited }) {
+			continue
+		}
 		for id := range n.listConnections(at.Addr()) {
 			c := outside.Client{ID: id*uint64(len(q.At)) + uint64(i), At: at, Idle: network.NeverActive}
 			if id == 0 && n.checkLocked(n.hasBusyOldConnection) {
