@@ -25,7 +25,7 @@ func (d declinedClaim) isSet() bool { return !d.readAt.IsZero() }
 // otherwise the zero value. It reads the holder after holderLifetime, because somebody may have moved the address.
 func (a *attempt) recallDeclinedClaim(ctx context.Context) declinedClaim {
 	declined := a.Before.declined
-	if !declined.isSet() || declined.holder == a.Instance || a.Suspect {
+	if !declined.isSet() || declined.holder == a.Instance {
 		return declinedClaim{}
 	}
 	if time.Since(declined.readAt) >= holderLifetime {

@@ -15,7 +15,7 @@
 // before the next request. An address is never unassigned: it would be unreachable for a moment, and a late unassign
 // would undo the next holder's claim.
 //
-// While the cloud keeps declining a claim, [Request.Sparing] leaves out most of the verifications.
+// While the cloud keeps declining a claim, or the address stays locked, [Request.Sparing] leaves out most reads.
 //
 // The package does not decide when to claim, and does not retry. Its caller requests an address, passes a [Fence] that
 // guards the write, and uses the [Error] of one attempt to schedule the next.

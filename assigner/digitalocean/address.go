@@ -48,6 +48,15 @@ func (p *Provider) Holder(ctx context.Context, ip netip.Addr) (h assigner.Holdin
 	return h, nil
 }
 
+// Locked reports whether an action is pending on the address or, for IPv6, on any IPv6 address.
+func (p *Provider) Locked(ctx context.Context, ip netip.Addr) (bool, error) {
+	if canonicalIP(ip).Is6() {
+		return p.readIPv6Lock(ctx)
+	}
+	r, err := p.readReservation(ctx, ip)
+	return err == nil && r.locked, err
+}
+
 // readIPv6Lock reads the account's actions, and reports whether an action is pending on any IPv6 address.
 func (p *Provider) readIPv6Lock(ctx context.Context) (bool, error) {
 	token := p.Token.Generation()

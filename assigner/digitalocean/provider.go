@@ -38,6 +38,7 @@ var (
 	_ assigner.Hinter     = (*Provider)(nil)
 	_ assigner.Preparer   = (*Provider)(nil)
 	_ assigner.Diagnoser  = (*Provider)(nil)
+	_ assigner.LockReader = (*Provider)(nil)
 	_ assigner.Recorder   = (*Provider)(nil)
 	_ assigner.Locator    = (*Provider)(nil)
 	_ assigner.Translator = (*Provider)(nil)

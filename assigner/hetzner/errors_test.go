@@ -27,7 +27,7 @@ var ask = map[string]func(*testing.T, *Provider) error{
 		_, err := p.readFloatingIP(t.Context(), ip)
 		return err
 	},
-	"locked": func(t *testing.T, p *Provider) error { _, err := p.readLock(t.Context(), ip); return err },
+	"locked": func(t *testing.T, p *Provider) error { _, err := p.Locked(t.Context(), ip); return err },
 	"claim": func(t *testing.T, p *Provider) error {
 		_, err := p.Claim(t.Context(), ip, formatServerID(lb1), allowWrite)
 		return err
