@@ -21,7 +21,7 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 		term: l.lead.term, readyAt: l.lead.readyAt, wroteLast: l.lead.wroteLast,
 	}
 	request := buildRequest(facts)
-	addr.refusals.noteClaim(l.unfinished[place.IP], state.Orders[place.IP], now)
+	addr.refusals.noteClaim(l.unfinished[place.IP], state.Orders[place.IP], l.lead.readyAt, now)
 	request.Sparing = !l.cfg.Local && addr.refusals.isOld(now)
 
 	addr.drift.rescheduleIfDue(now) // If the hints have asked for a verification, this claim makes it.

@@ -29,7 +29,7 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 		l.noteFoundElsewhere(a, o.IP, out.From, now)
 	}
 	if !l.cfg.Local { // Only a cloud limits the requests.
-		a.refusals.noteOutcome(o.To, out)
+		a.refusals.noteOutcome(o.To, out, err)
 	}
 	delay := retryDelay(a.failures, now.Sub(a.failingSince), err)
 	isCauseOpen := l.self.faultOf(causeClaim) == "" || l.selfTest.hasNewOption(o.IP, l.published.Load().decision)

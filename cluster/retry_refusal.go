@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// longRefusalAge is the age of a move from which the cloud's refusal counts as long.
+	// longRefusalAge is the age from which the cloud's refusal counts as long.
 	longRefusalAge = time.Minute
 	// hourlyRequests is how many requests a leader makes during a long refusal. Half of Hetzner's limit is 1,800, and
 	// the members' self-tests need a part of that.
 	hourlyRequests = 1440
 	// maxRequestInterval keeps the attempts frequent on a site whose addresses at rest need most of hourlyRequests.
-	maxRequestInterval = 5 * time.Second
+	maxRequestInterval = 6500 * time.Millisecond
 	// minTargetTime is how long a member stays the target while the cloud declines the claims for all members.
 	minTargetTime = 4 * time.Second
 )
@@ -25,17 +25,19 @@ const (
 // refusalSeries is what a leader knows while the cloud declines the claims of an address, or shows an action on it. The
 // series ends when the address is confirmed.
 type refusalSeries struct {
-	since    time.Time // when the move was first ordered, perhaps by a former leader
+	since    time.Time // when the first refused attempt began, perhaps under a former leader
 	targets  []string  // the IDs of the members for which this leader was refused
 	blameAt  time.Time // tryNextTarget does nothing before this time
 	declined bool      // the last call has ended with assigner.Outcome.Declined
 	locked   bool      // the last call has ended with assigner.Outcome.Locked
+	// mayBlame says that the Claimer has given up on a target, which it does not for a refusal of a few seconds.
+	mayBlame bool
 }
 
-// isOld reports whether the move has been due for more than longRefusalAge.
+// isOld reports whether the series began more than longRefusalAge ago.
 func (r refusalSeries) isOld(now time.Time) bool { return now.Sub(r.since) > longRefusalAge }
 
-// isLong reports whether the move is old, and the last call was refused.
+// isLong reports whether the series is old, and the last call was refused.
 func (r refusalSeries) isLong(now time.Time) bool { return r.isOld(now) && (r.declined || r.locked) }
 
 // hasLongRefused reports whether the refusal is long, and the member id has been tried.
@@ -43,17 +45,23 @@ func (r refusalSeries) hasLongRefused(id string, now time.Time) bool {
 	return r.isLong(now) && slices.Contains(r.targets, id)
 }
 
-// noteClaim notes that a claim begins now. Until the cloud has refused this leader, the series dates from the
-// unfinished move, or from the accepted order in the log. So it does not become short again under each new leader.
-func (r *refusalSeries) noteClaim(move unfinishedMove, logged fsm.Order, now time.Time) {
-	if len(r.targets) == 0 {
-		r.since = fsm.Earliest(now, move.began, logged.ByOurClock().Accepted)
+// noteClaim notes that a claim begins now. Until the cloud has refused this leader, the series dates from this claim,
+// or from the accepted order in the log. A leader that became ready at readyAt, only a short time ago, cannot know what
+// has held up the unfinished move. It assumes a refusal, so that a series does not become short under each new leader.
+func (r *refusalSeries) noteClaim(move unfinishedMove, logged fsm.Order, readyAt, now time.Time) {
+	if len(r.targets) > 0 {
+		return
+	}
+	r.since = fsm.Earliest(now, logged.ByOurClock().Accepted)
+	if now.Sub(readyAt) < longRefusalAge {
+		r.since = fsm.Earliest(r.since, move.began)
 	}
 }
 
 // noteOutcome notes how a failed call for the member id has ended.
-func (r *refusalSeries) noteOutcome(id string, outcome assigner.Outcome) {
+func (r *refusalSeries) noteOutcome(id string, outcome assigner.Outcome, err error) {
 	r.declined, r.locked = outcome.Declined, outcome.Locked
+	r.mayBlame = r.mayBlame || (r.declined && isOwnFault(err))
 	if (r.declined || r.locked) && !slices.Contains(r.targets, id) {
 		r.targets = append(r.targets, id)
 	}
@@ -69,8 +77,8 @@ func (l *loop) takeTurn(outcome assigner.Outcome, now time.Time) time.Time {
 		}
 	}
 	wait := min(time.Duration(float64(time.Hour)/max(available, 1)), maxRequestInterval)
-	if outcome.Locked || outcome.Away {
-		wait *= 2 // The attempt has read the lock and the holder, or has read the holder and written.
+	if outcome.Away {
+		wait *= 2 // The attempt has read the holder and written.
 	}
 	if l.lead.lastTurn.Before(now) {
 		l.lead.lastTurn = now
@@ -98,6 +106,9 @@ func (l *loop) tryNextTarget(order fsm.Order, err error, now time.Time) {
 	decision := l.published.Load().decision
 	refusal := fsm.Refusal{IP: l.lead.findLeadingAddress(order, decision.First(), now), Member: order.To}
 	series := &l.lead.addresses[refusal.IP].refusals
+	if !series.mayBlame {
+		return // Under a new leader, the series may be younger than it seems.
+	}
 	if now.Before(series.blameAt) || l.lead.hasClaimFor(order.To) {
 		return // Another address that is moving to the member may be the cause.
 	}
