@@ -141,6 +141,10 @@ func playRefusals(t *testing.T, cases []refusalCase) {
 				}
 				time.Sleep(time.Until(began.Add(refusalTime)))
 				requests := len(s.listRequests(began.Add(countFrom)))
+				if c.shape == shapeThree && !c.losesLeader {
+					// Both standbys test each address once in the counted time, which is half of their interval.
+					requests -= len(c.ips)
+				}
 				hourly := once + int(float64(requests-once)/(refusalTime-countFrom).Hours())
 				hasMoved := func(ip netip.Addr) bool { return s.holder(ip) == 102 || s.holder(ip) == 103 }
 				first := timeUntil(func() bool { return slices.ContainsFunc(c.ips, hasMoved) })
