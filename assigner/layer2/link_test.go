@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -22,9 +23,34 @@ func claimMany(t *testing.T, p *Provider, first netip.Addr, n int) (ips []netip.
 	return ips
 }
 
-// TestManyAddressesOutlastAFlush: if each keeper listed all addresses, the renewals would come too late.
-func TestManyAddressesOutlastAFlush(t *testing.T) {
-	testutil.VerySlow(t)
+// TestWaitingCallersShareAList: after a flush, all keepers need the list at once.
+func TestWaitingCallersShareAList(t *testing.T) {
+	const callers = 100
+	newSegment(t, "lb1")
+	link := newProvider(t, Options{}).link
+	before := link.listed.begun.Load()
+	var started, ended sync.WaitGroup
+	started.Add(callers)
+	link.listed.mu.Lock() // as if a list were under way
+	for range callers {
+		ended.Go(func() {
+			started.Done()
+			if _, err := link.listAddresses(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	started.Wait()
+	link.listed.mu.Unlock()
+	ended.Wait()
+	if lists := link.listed.begun.Load() - before; lists >= callers {
+		t.Errorf("%d callers have caused %d lists", callers, lists)
+	}
+}
+
+// TestFiguresOfAFlushWithManyAddresses: if each keeper listed all addresses, the renewals would come too late.
+func TestFiguresOfAFlushWithManyAddresses(t *testing.T) {
+	testutil.Measurement(t)
 	for _, first := range []string{"192.0.2.100", "2001:db8::100"} {
 		t.Run(first, func(t *testing.T) {
 			lb1 := newSegment(t, "lb1")[0]
