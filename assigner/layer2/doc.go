@@ -5,8 +5,8 @@
 // Some routers ignore announcements. So each announcement of the first minute is followed by an ordinary ARP request or
 // a neighbour solicitation, from the address to the interface's gateways of the same family (gateway.go). These are
 // the first two gateways of its widest routes in any routing table, whether or not they are in the address's subnet.
-// Any other router gets only the announcements. Other machines read an ARP request from the address as an announcement,
-// and the answer goes only to this machine.
+// The order is the kernel's, in which the main table may come last. Any other router gets only the announcements. Other
+// machines read an ARP request from the address as an announcement, and the answer goes only to this machine.
 //
 // The holder is found by an ARP probe (RFC 5227) or a neighbour solicitation (RFC 4861), and is named
 // by its MAC address. If another machine answers, it counts as the holder even if this machine has the
@@ -18,8 +18,9 @@
 // again, which takes a new claim. It tells the leader so (package reclaim).
 //
 // NetworkManager does not configure a flushed interface on which it finds an address. So an address that was removed,
-// or is claimed on a flushed interface, waits on lo (flush.go). It is renewed and announced there as usual. It moves to
-// the interface when that is usable and has an address of the machine's own, or has been usable without one for a
+// or is claimed on a flushed interface, waits on lo (flush.go). It is renewed there, and announcements that are due are
+// sent. But a new series begins only when it is back on the interface, also after keepalived has let go of it. It moves
+// to the interface when that is usable and has an address of the machine's own, or has been usable without one for a
 // second. An IPv6 link-local address does not count. So a NetworkManager that is more than a second late when the
 // carrier returns still finds the address, and stays away. It may also do so if lo refuses the address, as when IPv6 is
 // off there, because the address then goes to the interface without a wait.
