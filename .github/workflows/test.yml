@@ -31,24 +31,19 @@ jobs:
           sudo apt-get install --yes debian-archive-keyring
       - run: sudo env "PATH=$PATH" .ci/run
 
-  # The quick suite and the linters must also pass without root, and on the two newest releases of Go.
+  # The quick suite and the linters must also pass without root, and on the newest patch release of Go.
   test:
-    name: Go ${{ matrix.go }}
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        go: ["1.26", "1.27"]
     env:
-      GOTOOLCHAIN: local # Otherwise both jobs would fetch the toolchain that go.mod names.
+      GOTOOLCHAIN: local # Otherwise Go would fetch the toolchain that go.mod names.
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: ${{ matrix.go }}
+          go-version: "1.27"
           check-latest: true
           cache-dependency-path: |
             go.sum

@@ -2,11 +2,9 @@
 package gate
 
 import (
-	"go/version"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -52,7 +50,7 @@ func TestPanics(t *testing.T) {
 func TestSummaryShowsWhatHasFailed(t *testing.T) {
 	testutil.Slow(t)
 	module := t.TempDir()
-	testutil.WriteFile(t, filepath.Join(module, "go.mod"), "module failing\n\ngo 1.26\n", 0o644)
+	testutil.WriteFile(t, filepath.Join(module, "go.mod"), "module failing\n\ngo 1.27\n", 0o644)
 	testutil.WriteFile(t, filepath.Join(module, "failing_test.go"), failingTests, 0o644)
 	const goTest = `go test -C "$MODULE" -trimpath -vet=off `
 	fromGo := []string{"the address is at lb3", "but lb2 was expected", "script.txtar:7: no match", "the loop has crashed"}
@@ -77,8 +75,7 @@ func TestSummaryShowsWhatHasFailed(t *testing.T) {
 			if strings.Count(summary, "\n") > 300 || strings.Contains(summary, "all is well") {
 				t.Errorf("the summary has more than what has failed:\n%s", summary)
 			}
-			marksAssertions := tc.command == withAssertions && version.Compare(runtime.Version(), "go1.27") >= 0
-			if marksAssertions && strings.Contains(summary, "line 999") {
+			if tc.command == withAssertions && strings.Contains(summary, "line 999") {
 				t.Errorf("the summary has the log of a test whose assertion is known:\n%s", summary)
 			}
 		})

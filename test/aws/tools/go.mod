@@ -2,9 +2,9 @@
 // To raise the version: go get -C test/aws/tools -tool NAME@VERSION
 module github.com/buoy-lb/buoy/test/aws/tools
 
-go 1.26.0
+go 1.27.0
 
-toolchain go1.27.3
+toolchain go1.27.5
 
 tool github.com/aws/amazon-ec2-metadata-mock/cmd/ec2-metadata-mock
 

@@ -88,7 +88,7 @@ func say(n note) { println("say", n.text) }
 func module(t *testing.T, text string) string {
 	t.Helper()
 	dir := t.TempDir()
-	for file, text := range map[string]string{"go.mod": "module tiny\n\ngo 1.26\n", "cmd/buoy/main.go": text} {
+	for file, text := range map[string]string{"go.mod": "module tiny\n\ngo 1.27\n", "cmd/buoy/main.go": text} {
 		path := filepath.Join(dir, file)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
