@@ -105,14 +105,43 @@ func TestSimALongRefusalEndsForOneLockedAddress(t *testing.T) {
 	}
 }
 
-// TestSimALongRefusalOfOneOfTenAddresses counts the requests while nine addresses are at rest.
-func TestSimALongRefusalOfOneOfTenAddresses(t *testing.T) {
+// TestSimALongRefusalEndsWhileTheBestStandbyIsBusy: after a long lock, the busy standby gets no time of grace.
+func TestSimALongRefusalEndsWhileTheBestStandbyIsBusy(t *testing.T) {
 	testutil.VerySlow(t)
+	synctest.Test(t, func(t *testing.T) {
+		const lockTime = 90 * time.Second
+		ips := listAddresses(1)
+		s := newQuotaSite(t, newHetzner(t, ips), shapeThree, ips)
+		mustSucceed(t, s.occupy(102, time.Hour))
+		s.setMoveTime(lockTime)
+		s.lock(ip4)
+		s.setMoveTime(moveTime)
+		s.setHAProxy(0, false)
+		time.Sleep(lockTime)
+		if took := timeUntil(func() bool { return s.areAllAt(103) }); took > 7*time.Second {
+			t.Errorf("the address has moved after %v", took)
+		}
+	})
+}
+
+// TestSimALongRefusalAmongTenAddresses counts the requests while one address is locked, or all are.
+func TestSimALongRefusalAmongTenAddresses(t *testing.T) {
+	testutil.VerySlow(t)
+	for _, locked := range []int{1, 10} {
+		t.Run(fmt.Sprint(locked, " locked"), func(t *testing.T) { countRequestsWithLocks(t, locked) })
+	}
+}
+
+// countRequestsWithLocks locks the last of ten addresses, and fails if the members then use over half of the limit.
+func countRequestsWithLocks(t *testing.T, locked int) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		ips := listAddresses(10)
 		s := newQuotaSite(t, newHetzner(t, ips), shapeThree, ips)
 		s.setMoveTime(time.Hour)
-		s.lock(ips[9])
+		for _, ip := range ips[len(ips)-locked:] {
+			s.lock(ip)
+		}
 		s.setMoveTime(moveTime)
 		s.setHAProxy(0, false)
 		time.Sleep(countFrom)
