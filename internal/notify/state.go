@@ -25,6 +25,8 @@ type alertState struct {
 
 	// problems are those behind the verdict of which the title of the last alert has told.
 	problems []view.OutageProblem
+	// common is the open alert about a finding that has an alert for each address. Several states may share it.
+	common *alert
 
 	lapse      *lapse           // nil unless the problem has had its alert, and this node has stopped leading since
 	statement  string           // what the last alert about a finding has stated

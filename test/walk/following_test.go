@@ -1,6 +1,7 @@
 package walk
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -101,7 +102,38 @@ var (
 			s.wantMailsAboutClients(1, 0)
 			s.setClientGap(0)
 			s.advance(time.Minute)
-			s.wantMailsAboutClients(1, 2)
+			s.wantMailsAboutClients(1, 1)
+		}},
+		{"the clients of only one of two addresses return", mailingTwoAddresses, func(s *site) {
+			s.loseClientsAtDrain()
+			s.advance(8 * time.Minute)
+			s.locked(func() { s.unvisited = s.ips[1] })
+			s.setClientGap(0)
+			s.advance(5 * time.Minute)
+			s.wantMailsAboutClients(1, 0)
+			s.locked(func() { s.unvisited = netip.Addr{} })
+			s.advance(time.Minute)
+			s.wantMailsAboutClients(1, 1)
+			if s.countMails("resolved: no client has reached "+s.ips[0].String()) != 1 {
+				s.locked(func() { s.failf("want an end that repeats the beginning: %v", s.mails) })
+			}
+		}},
+		{"the former holder has failed repeatedly", mailingSite, func(s *site) {
+			for failures := 1; failures <= 2; failures++ {
+				s.wantHolder(s.lb(1), 5*time.Minute)
+				s.advance(15 * time.Second)
+				if failures == 2 {
+					s.setClientGap(noClients)
+				}
+				stopHAProxy(s.lb(1))
+				s.advance(10 * time.Second)
+				s.lb(1).repair()
+			}
+			s.advance(time.Minute)
+			problems := s.status().Problems
+			if len(problems) != 2 || problems[0].Code != view.ClientsMissing || problems[1].Code != view.Damped {
+				s.failf("want the missing clients before the past faults: %s", s.describe())
+			}
 		}},
 		{"sparse clients get more time", mailingSite, func(s *site) {
 			s.setClientGap(10 * time.Second)
