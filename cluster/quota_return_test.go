@@ -15,7 +15,11 @@ import (
 // TestSimAnOldTransferIsNoLongRefusal lets the cloud refuse a transfer for a moment, after it has waited in a pause.
 func TestSimAnOldTransferIsNoLongRefusal(t *testing.T) {
 	testutil.VerySlow(t)
-	for name, losesLeader := range map[string]bool{"the same leader": false, "a new leader": true} {
+	for name, c := range map[string]struct{ sinceLoss, busy time.Duration }{
+		"the same leader":                      {0, 3 * time.Second},
+		"a new leader":                         {45 * time.Second, 3 * time.Second},
+		"a leader that is nearly a minute old": {57 * time.Second, 8 * time.Second},
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ips := listAddresses(1)
@@ -24,14 +28,14 @@ func TestSimAnOldTransferIsNoLongRefusal(t *testing.T) {
 				_, err := s.findLeader(t).node.Transfer(t.Context(), "lb3", netip.Addr{})
 				mustSucceed(t, err)
 				time.Sleep(90 * time.Second)
-				if losesLeader {
+				if c.sinceLoss > 0 {
 					s.loseLeader(t)
 					s.members = s.members[1:]
-					time.Sleep(45 * time.Second) // Until then, the new leader allows for a claim of the former one.
+					time.Sleep(c.sinceLoss) // For 45 s, the new leader allows for a claim of the former one.
 				}
-				mustSucceed(t, s.occupy(103, 3*time.Second))
+				mustSucceed(t, s.occupy(103, c.busy))
 				mustSucceed(t, s.findLeader(t).node.Resume(t.Context()))
-				if took := timeUntil(func() bool { return s.areAllAt(103) }); took > 10*time.Second {
+				if took := timeUntil(func() bool { return s.areAllAt(103) }); took > c.busy+7*time.Second {
 					t.Errorf("the address is at %d after %v, want 103", s.holder(ip4), took)
 				}
 			})

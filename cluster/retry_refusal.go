@@ -106,8 +106,8 @@ func (l *loop) tryNextTarget(order fsm.Order, err error, now time.Time) {
 	decision := l.published.Load().decision
 	refusal := fsm.Refusal{IP: l.lead.findLeadingAddress(order, decision.First(), now), Member: order.To}
 	series := &l.lead.addresses[refusal.IP].refusals
-	if !series.mayBlame && now.Sub(l.lead.readyAt) < longRefusalAge {
-		return // Under a new leader, the series may be younger than it seems.
+	if !series.mayBlame && now.Sub(l.lead.readyAt) < 2*longRefusalAge {
+		return // A series that began in this leader's first minute may be younger than it seems.
 	}
 	if now.Before(series.blameAt) || l.lead.hasClaimFor(order.To) {
 		return // Another address that is moving to the member may be the cause.
