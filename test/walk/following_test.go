@@ -118,6 +118,23 @@ var (
 				s.locked(func() { s.failf("want an end that repeats the beginning: %v", s.mails) })
 			}
 		}},
+		{"a common alert ends while its first address has the warning again", mailingTwoAddresses, func(s *site) {
+			s.loseClientsAtDrain()
+			s.advance(8 * time.Minute)
+			s.locked(func() { s.unvisited = s.ips[1] })
+			s.setClientGap(0)
+			s.mustRequest(fsm.RequestUndrain, s.lb(1))
+			s.advance(5 * time.Minute)
+			s.loseClientsAtDrain()
+			s.advance(8 * time.Minute)
+			s.locked(func() { s.unvisited = s.ips[0] })
+			s.setClientGap(0)
+			s.advance(time.Minute)
+			s.wantMailsAboutClients(2, 1)
+			if s.countMails("resolved: no client has reached "+s.ips[1].String()) != 1 {
+				s.locked(func() { s.failf("want an end that names the second address: %v", s.mails) })
+			}
+		}},
 		{"the former holder has failed repeatedly", mailingSite, func(s *site) {
 			for failures := 1; failures <= 2; failures++ {
 				s.wantHolder(s.lb(1), 5*time.Minute)
