@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestHistoryClientsSwitchReturns turns the clients' switch off for a moment, for a few seconds, and for so long that the
-// self-test is repeated only once a minute.
+// TestHistoryClientsSwitchReturns turns the clients' switch off for a moment, for a few seconds, and for so long that
+// the self-test is repeated only once a minute.
 func TestHistoryClientsSwitchReturns(t *testing.T) {
 	s := setUpSwitchedScene(t, switchedIPv4, switchedIPv6)
 	for _, off := range []time.Duration{1500 * time.Millisecond, 4 * time.Second, 50 * time.Second} {

@@ -64,7 +64,8 @@ provider:
 		m.writeFile("/root/buoy.yaml", fmt.Sprintf(file, m.name, m.address, 110-5*i, first, second))
 		m.writeFile("/root/ask", askProgramAPI)
 		m.run("install ask /usr/local/bin")
-		m.run("install -m 600 -o buoy secret /etc/buoy; install -m 644 buoy.yaml /etc/buoy; systemctl enable --now buoy")
+		m.run("install -m 600 -o buoy secret /etc/buoy; install -m 644 buoy.yaml /etc/buoy")
+		m.run("systemctl enable --now buoy")
 	}
 	s.machines[0].run("buoy init")
 	for _, m := range s.machines[1:] {
