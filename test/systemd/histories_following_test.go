@@ -3,11 +3,14 @@
 package systemd
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // The tests of this file are about the warning that no client has followed a move on an own network.
@@ -136,11 +139,15 @@ func (s *switchedScene) wantMissingClientsOn(holder *machine) {
 		return strings.Contains(holder.run(check), missingClientsText)
 	})
 	for _, m := range s.machines {
-		text := m.run(check)
-		hasVerdict := strings.HasPrefix(text, "WARNING: Clients seem to be served by "+holder.name)
-		if !hasVerdict || !strings.Contains(text, missingClientsText) || !strings.Contains(text, "exit status 1") {
-			s.t.Errorf("want the warning on %s:\n%s", m.name, text)
-		}
+		// After a restart, the holder shows the warning before it has claimed the address again.
+		testutil.Eventually(s.t, m.name+" shows only warnings", func(context.Context) error {
+			text := m.run(check)
+			hasVerdict := strings.HasPrefix(text, "WARNING: Clients seem to be served by "+holder.name)
+			if !hasVerdict || !strings.Contains(text, missingClientsText) || !strings.Contains(text, "exit status 1") {
+				return errors.New(text)
+			}
+			return nil
+		})
 		m.run("buoy status") // Scripts that wait for the exit status 0 go on.
 	}
 }
