@@ -58,8 +58,8 @@ func moveFlagsToDescription(c *cobra.Command) {
 		moveFlagsToDescription(child)
 	}
 	c.InitDefaultHelpFlag()
-	c.Long = cmp.Or(c.Long, c.Short) + output.FormatManOptions("OPTIONS", c.LocalFlags().FlagUsages()) +
-		output.FormatManOptions("GLOBAL OPTIONS", c.InheritedFlags().FlagUsages())
+	c.Long = cmp.Or(c.Long, c.Short) + output.FormatManOptions("OPTIONS", output.FormatFlags(c.LocalFlags())) +
+		output.FormatManOptions("GLOBAL OPTIONS", output.FormatFlags(c.InheritedFlags()))
 	c.Use += " [flags]"
 	c.ResetFlags()
 	c.Flags().Bool("help", false, "") // Otherwise cobra adds it again.

@@ -240,6 +240,8 @@ func (g *globals) checkConfigExists() error {
 	return err
 }
 
+func init() { cobra.AddTemplateFunc("formatFlags", output.FormatFlags) }
+
 // usageTemplate is cobra's default template, with the example moved to the end.
 const usageTemplate = `Usage:{{if .Runnable}}{{if not .HasAvailableSubCommands}}
   {{.UseLine}}{{end}}{{end}}{{if .HasAvailableSubCommands}}
@@ -252,10 +254,10 @@ Commands:{{range $all}}{{if .IsAvailableCommand}}
   {{rpad .Name .NamePadding}} {{.Short}}{{end}}{{end}}{{end}}{{end}}{{if .HasAvailableLocalFlags}}
 
 Flags:
-{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}{{end}}{{if .HasAvailableInheritedFlags}}
+{{.LocalFlags | formatFlags | trimTrailingWhitespaces}}{{end}}{{if .HasAvailableInheritedFlags}}
 
 Global flags:
-{{.InheritedFlags.FlagUsages | trimTrailingWhitespaces}}{{end}}
+{{.InheritedFlags | formatFlags | trimTrailingWhitespaces}}{{end}}
 
 Example:
 {{.Example}}
