@@ -238,6 +238,7 @@ func TestALongRefusalKeepsTheStatusSteady(t *testing.T) {
 		targets := map[string]bool{}
 		for range 30 {
 			time.Sleep(time.Second)
+			synctest.Wait() // A turn may begin at this very instant, and its order is not yet in the log.
 			for _, addr := range s.findLeader(t).node.Status().Addresses {
 				if addr.State != view.AddressClaiming || addr.Error == "" || addr.Moving == nil {
 					t.Fatalf("%s is %s with the error %q, want a refused move", addr.IP, addr.State, addr.Error)
