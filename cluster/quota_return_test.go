@@ -30,7 +30,6 @@ func TestSimAnOldTransferIsNoLongRefusal(t *testing.T) {
 				time.Sleep(90 * time.Second)
 				if c.sinceLoss > 0 {
 					s.loseLeader(t)
-					s.members = s.members[1:]
 					time.Sleep(c.sinceLoss) // For 45 s, the new leader allows for a claim of the former one.
 				}
 				mustSucceed(t, s.occupy(103, c.busy))

@@ -134,6 +134,7 @@ type quotaSite struct {
 
 	requestsMu sync.Mutex
 	requests   []apiRequest
+	lost       *member // set by loseLeader; its last status may say that it leads
 }
 
 type apiRequest struct {

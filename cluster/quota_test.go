@@ -259,7 +259,8 @@ func (s *quotaSite) areAllAt(machines ...int) bool {
 
 func (s *quotaSite) findLeader(t *testing.T) *member {
 	t.Helper()
-	index := slices.IndexFunc(s.members, func(m *member) bool { return m.node.Status().Raft.Leader == m.name })
+	leads := func(m *member) bool { return m != s.lost && m.node.Status().Raft.Leader == m.name }
+	index := slices.IndexFunc(s.members, leads)
 	if index < 0 {
 		t.Fatal("no member leads")
 	}
@@ -272,4 +273,5 @@ func (s *quotaSite) loseLeader(t *testing.T) {
 	leader := s.findLeader(t)
 	leader.transport.DisconnectAll()
 	leader.stop()
+	s.lost = leader
 }
