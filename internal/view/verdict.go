@@ -10,8 +10,10 @@ import (
 const maxVerdict = 80
 
 const (
-	verdictNotServed = "Clients are not served"
-	verdictUncertain = "Clients may not be served"
+	verdictServed     = "Clients are served"
+	verdictSeemServed = "Clients seem to be served"
+	verdictNotServed  = "Clients are not served"
+	verdictUncertain  = "Clients may not be served"
 )
 
 // Verdict returns the first line of the status, which says whether clients are served. It leaves out where the address is if the
@@ -24,6 +26,12 @@ func (s Status) Verdict() string {
 	return verdict + place
 }
 
+// SaysServed reports whether the verdict says that clients are served, or seem to be.
+func (s Status) SaysServed() bool {
+	verdict, _ := s.JudgeClients()
+	return verdict == verdictServed || verdict == verdictSeemServed
+}
+
 // JudgeClients returns the two parts of the verdict, however long they are.
 func (s Status) JudgeClients() (verdict, place string) {
 	if len(s.Problems) > 0 && s.Problems[0].mayHarmClients() {
@@ -34,9 +42,9 @@ func (s Status) JudgeClients() (verdict, place string) {
 		}
 		return s.judgeProblem(worst), place
 	}
-	verdict = "Clients are served"
+	verdict = verdictServed
 	if slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == ClientsMissing }) {
-		verdict = "Clients seem to be served"
+		verdict = verdictSeemServed
 	}
 	var serving []string
 	for _, m := range s.Members {
@@ -50,7 +58,7 @@ func (s Status) JudgeClients() (verdict, place string) {
 		case m.ClientsFail: // During an election there is no finding yet.
 			return verdictUncertain, ""
 		case m.State == StateUnreachable:
-			verdict = "Clients seem to be served"
+			verdict = verdictSeemServed
 		}
 		serving = append(serving, m.ID)
 	}
@@ -58,7 +66,7 @@ func (s Status) JudgeClients() (verdict, place string) {
 		return verdictUncertain, ""
 	}
 	if s.Electing() { // If this node is cut off, another member has taken over by now.
-		return "Clients seem to be served", ", and a leader is being elected"
+		return verdictSeemServed, ", and a leader is being elected"
 	}
 	slices.Sort(serving)
 	return verdict, " by " + joinNames(slices.Compact(serving), "and")
