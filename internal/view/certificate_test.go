@@ -34,7 +34,19 @@ func TestExpiredCertificateOfTheHolder(t *testing.T) {
 	}
 
 	s.Members[0].Report.Service.Certificate = fsm.CertificateValid // The expired certificate belongs to another site.
-	if s.Diagnose(); s.Health != view.HealthWarning || s.Verdict() != "Clients are served by lb1" {
+	if s.Diagnose(); s.Health != view.HealthWarning || s.Verdict() != "Clients seem to be served by lb1" {
 		t.Errorf("next to a valid certificate: %s, %s", s.Health, s.Verdict())
+	}
+	if outages := s.ListOutageProblems(); len(outages) > 0 || !s.SaysServed() {
+		t.Errorf("next to a valid certificate, the verdict causes an alert: %+v", outages)
+	}
+
+	for i, f := range s.Findings {
+		if f.Member == "lb1" {
+			s.Findings[i].Cause = "" // It only expires soon, and that of the standby lb3 is still expired.
+		}
+	}
+	if s.Diagnose(); s.Verdict() != "Clients are served by lb1" {
+		t.Errorf("with an expired certificate only on a standby: %s", s.Verdict())
 	}
 }

@@ -43,7 +43,7 @@ func (s Status) JudgeClients() (verdict, place string) {
 		return s.judgeProblem(worst), place
 	}
 	verdict = verdictServed
-	if slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == ClientsMissing }) {
+	if slices.ContainsFunc(s.Problems, s.mayHideFailingClients) {
 		verdict = verdictSeemServed
 	}
 	var serving []string
@@ -74,6 +74,16 @@ func (s Status) JudgeClients() (verdict, place string) {
 
 // mayHarmClients reports whether f says that clients are not served, or may not be.
 func (f Finding) mayHarmClients() bool { return f.Health == HealthDegraded || f.IsUncertain }
+
+// CauseExpired is the Cause of a finding about a certificate that has expired, and will not merely expire soon.
+const CauseExpired Cause = "expired"
+
+// mayHideFailingClients reports whether the warning f would look the same whether clients fail or not. An expired
+// certificate may be the one that all visitors use, or belong to a retired site.
+func (s Status) mayHideFailingClients(f Finding) bool {
+	isExpiredOnHolder := f.Code == Certificate && f.Cause == CauseExpired && s.Holds(Member{ID: f.Member})
+	return isExpiredOnHolder || f.Code == ClientsMissing
+}
 
 // judgeProblem returns the verdict for a problem that may harm clients. It needs only what is sent as JSON.
 func (s Status) judgeProblem(problem Finding) string {

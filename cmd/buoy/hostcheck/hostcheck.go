@@ -40,7 +40,11 @@ func (check Check) Findings(ctx context.Context, c *config.Config) []view.Findin
 		return nil
 	}
 	fact, advice := remedy.SplitAdvice(err)
-	return []view.Finding{view.NewSharedFinding(check.Code, c.Node.ID, view.Subject).WithOutput(fact).WithAdvice(advice)}
+	finding := view.NewSharedFinding(check.Code, c.Node.ID, view.Subject).WithOutput(fact).WithAdvice(advice)
+	if errors.Is(err, ErrExpired) {
+		finding = finding.Because(view.CauseExpired)
+	}
+	return []view.Finding{finding}
 }
 
 // detailedError has a specific text for users, and wraps a general error that callers test for with errors.Is.

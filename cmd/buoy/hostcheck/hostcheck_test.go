@@ -2,6 +2,7 @@ package hostcheck
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"net"
 	"net/http"
@@ -62,5 +63,18 @@ func TestNames(t *testing.T) {
 	wantError(t, checkDNS(t.Context(), "https://api.example.com/"), "DNS does not resolve api.example.com", `check /etc/resolv.conf, and test it: "getent hosts api.example.com"`)
 	if err := checkDNS(t.Context(), "https://127.0.0.1/"); err != nil {
 		t.Errorf("an address: %v", err)
+	}
+}
+
+func TestFindingSaysWhetherACertificateHasExpired(t *testing.T) {
+	now := time.Now()
+	for left, want := range map[time.Duration]view.Cause{-time.Hour: view.CauseExpired, time.Hour: ""} {
+		leaf := &x509.Certificate{NotBefore: now.AddDate(0, -3, 0), NotAfter: now.Add(left)}
+		check := Check{view.Certificate, func(context.Context, *config.Config) error {
+			return checkExpiry(leaf, "www.example.com", 443, now)
+		}}
+		if found := check.Findings(t.Context(), &config.Config{}); len(found) != 1 || found[0].Cause != want {
+			t.Errorf("with %v left: %+v, want the cause %q", left, found, want)
+		}
 	}
 }

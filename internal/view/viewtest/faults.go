@@ -94,7 +94,8 @@ func expireCertificates(s *view.Status) {
 	for _, m := range []*view.Member{&s.Members[0], &s.Members[2]} {
 		m.Report.Service = &fsm.Service{Certificate: fsm.CertificateExpired}
 		fact := m.ID + ": the certificate of www.example.com on port 443 expired on 2026-12-21"
-		s.Findings = append(s.Findings, view.NewFinding(view.Certificate, fact).Advise("renew it").About(m.ID))
+		s.Findings = append(s.Findings, view.NewFinding(view.Certificate, fact).
+			Because(view.CauseExpired).Advise("renew it").About(m.ID))
 	}
 	s.Members[0].Priority, s.Members[0].Report.Priority = 150, 150
 	s.AddVerdicts([]placement.Verdict{{
