@@ -43,6 +43,10 @@ type address struct {
 	lastCause    view.ErrorCause
 	refusals     refusalSeries
 	missing      bool // the cloud does not know the address
+	// isUnanswered says that the cloud no longer says where the address is, so observedLocation may be out of date.
+	isUnanswered bool
+	// failsForAll says that the last call would have failed on any member.
+	failsForAll bool
 	// pollsFail says that the cloud has accepted the move of the current call,
 	// and has failed to answer questions about it.
 	pollsFail bool

@@ -13,7 +13,8 @@ import (
 // Drain takes the member called name out of service for d, which is MinDrain to MaxDrain, or until Undrain if d is 0.
 // It returns when that is committed, and does not wait for the move that may follow. Draining again replaces the end.
 //
-// Unless force is set, a drain is refused if it would leave no eligible member, or if no balancer has room for an address. It is also
+// Unless force is set, a drain is refused if it would leave no eligible member, if no balancer has room for an
+// address, or if the member's hint has an address that no member can move. It is also
 // refused if it would send clients that are served to a standby that is known to fail them, alone or together with an earlier drain
 // or leave. Drain first waits up to 20 s for such a standby to recover. The error is a *fsm.RefusedError, or a *fsm.NotLeaderError if
 // another node must be asked. After any other error the member may be drained or not.
@@ -67,6 +68,10 @@ func (l *loop) validateDrain(m fsm.Member, awaitsChecks bool) error {
 	d, err := l.decideForPlannedStep(m.ID, awaitsChecks)
 	if err != nil {
 		return err
+	}
+	if fact, isStuck := l.published.Load().status.DescribeStuckAddress(m.Name); isStuck {
+		const advice = "; repair that first, or use --force to drain it anyway: the address then stays where it is"
+		return fsm.Refuse(fsm.RefusedCannotMove, "", fact, advice)
 	}
 	ip := findObstacle(d, m.ID)
 	isOtherEligible := slices.ContainsFunc(d.Members, func(c placement.Candidate) bool {

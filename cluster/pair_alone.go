@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -96,7 +95,7 @@ func (l *loop) askCloudIfAlone(r reading) {
 		return // A standby is BACKUP with or without a leader.
 	}
 	hint := l.hint.Load()
-	wasHinted := hint != nil && slices.Contains(hint.Held, ip)
+	wasHinted := hint.Has(ip)
 	isDue, isFirst := l.alone.startIfDue(r.now, hint != nil && !wasHinted && l.holdsAlone())
 	if !isDue {
 		return

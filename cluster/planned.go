@@ -29,7 +29,7 @@ func retryPlannedStep(ctx context.Context, leaderTimeout time.Duration, attempt 
 	for began := time.Now(); ; {
 		err := attempt(time.Since(began) < view.StandbyRecoveryTimeout/2)
 		awaitsStandby := isRefusedForStandbys(err) && time.Since(began) < view.StandbyRecoveryTimeout
-		awaitsLeader := err != nil && !isRefusedForStandbys(err) && time.Since(began) < leaderTimeout
+		awaitsLeader := lacksAnswer(err) && time.Since(began) < leaderTimeout
 		if (!awaitsStandby && !awaitsLeader) || clock.Sleep(ctx, standbyPollInterval) != nil {
 			return err
 		}
@@ -40,6 +40,12 @@ func retryPlannedStep(ctx context.Context, leaderTimeout time.Duration, attempt 
 func isRefusedForStandbys(err error) bool {
 	refusal, isRefused := errors.AsType[*fsm.RefusedError](err)
 	return isRefused && refusal.Kind == fsm.RefusedStandbysFail
+}
+
+// lacksAnswer reports whether err says that no leader has judged a planned step yet.
+func lacksAnswer(err error) bool {
+	refusal, isRefused := errors.AsType[*fsm.RefusedError](err)
+	return err != nil && (!isRefused || refusal.Kind == "")
 }
 
 // decideForPlannedStep returns the Decision by which a drain or a leave of the member id is validated. It returns errNotYet while
@@ -70,8 +76,9 @@ func findObstacle(d placement.Decision, id string) view.Address {
 	return view.Address{IP: ip, Succession: view.NewSuccession(succession)}
 }
 
-// checkMayLeave returns a refusal if the leave of this node would send clients that are served to a standby that fails them. It first
-// waits for a leader and for the standbys to recover, and tells progress about that.
+// checkMayLeave returns a refusal if the leave of this node would send clients that are served to a standby that fails
+// them, or if it has an address that cannot move. It first waits for a leader and for the standbys to recover, and
+// tells progress about that.
 func (n *Node) checkMayLeave(ctx context.Context, progress func(string)) error {
 	announceWait := sync.OnceFunc(func() { progress("waiting for a standby to recover") })
 	announceElection := sync.OnceFunc(func() { progress("waiting for the cluster to elect a leader") })
@@ -79,7 +86,7 @@ func (n *Node) checkMayLeave(ctx context.Context, progress func(string)) error {
 		err := n.askLeaderToAllowLeave(ctx, fsm.Request{Kind: fsm.RequestMayLeave, Member: n.cfg.Member.ID, Force: !awaitsChecks})
 		if isRefusedForStandbys(err) {
 			announceWait()
-		} else if err != nil {
+		} else if lacksAnswer(err) {
 			announceElection()
 		}
 		return err
@@ -109,13 +116,18 @@ func (n *Node) allowLeave(ctx context.Context, r fsm.Request) error {
 	defer n.plannedStep.Unlock()
 	return n.callOnLoop(ctx, func(l *loop) error {
 		d, err := l.decideForPlannedStep(m.ID, !r.Force)
-		if err == nil {
-			err = validateLeave(d, m)
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			l.lead.leaver, l.lead.leaveAllowedAt = m.ID, time.Now()
+		if fact, isStuck := l.published.Load().status.DescribeStuckAddress(m.Name); isStuck {
+			fact = m.Name + " cannot leave, and nothing was changed: " + fact
+			return fsm.Refuse(fsm.RefusedCannotMove, "", fact, "; repair that first")
 		}
-		return err
+		if err := validateLeave(d, m); err != nil {
+			return err
+		}
+		l.lead.leaver, l.lead.leaveAllowedAt = m.ID, time.Now()
+		return nil
 	})
 }
 

@@ -28,6 +28,7 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 	if out.Away {
 		l.noteFoundElsewhere(a, o.IP, out.From, now)
 	}
+	a.noteAnswer(out, err)
 	if !l.cfg.Local { // Only a cloud limits the requests.
 		a.refusals.noteOutcome(o.To, out, err)
 	}
@@ -60,10 +61,24 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 	}
 }
 
+// noteAnswer records whether the cloud has said where the address is during a call that has failed with err. A call
+// that has only written says nothing about that, unless the cloud then wants no request for a while.
+func (a *address) noteAnswer(out assigner.Outcome, err error) {
+	cloudErr, _ := errors.AsType[*assigner.Error](err)
+	a.failsForAll = assigner.ClassOf(err) == assigner.Shared
+	switch {
+	case out.LookupFailed, cloudErr != nil && cloudErr.RetryAfter > 0:
+		a.isUnanswered = true
+	case out.Away, assigner.ClassOf(err) == assigner.Pending:
+		a.isUnanswered = false
+	}
+}
+
 // clearFailures resets what noteFailure has recorded.
 func (a *address) clearFailures() {
 	a.failures, a.failingSince, a.missing = 0, time.Time{}, false
 	a.lastError, a.lastCause = "", view.ErrorCause{}
+	a.isUnanswered, a.failsForAll = false, false
 }
 
 // retryDelay returns how long to wait after a failed call of the Claimer: 0.25, 0.5, 1 and 2 s, then 2 s for a minute, then

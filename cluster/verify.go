@@ -42,7 +42,7 @@ func (l *loop) verifyAddress(place placement.Placement, state fsm.State, now tim
 			case addr.target != place.Member:
 				return // The target has changed during the request, so a later step asks again.
 			case err != nil:
-				l.noteFailure(addr, order, assigner.Outcome{}, err)
+				l.noteFailure(addr, order, assigner.Outcome{LookupFailed: true}, err)
 			default:
 				l.handleVerification(addr, order, unanswered, holding, lastMove)
 			}

@@ -51,7 +51,7 @@ func (c *Changes) vrrpState(status view.Status, own view.Member, was fsm.VRRP) (
 	case own.State == view.StateMaster:
 		return fsm.VRRPMaster, lastMoveReason(status.History, own.ID)
 	case was == fsm.VRRPMaster &&
-		(own.State == view.StateClaiming || (own.State == view.StateDrained && status.Holds(own))):
+		(own.State == view.StateClaiming || (own.State == view.StateDrained && status.IsLastHolder(own))):
 		return was, "" // an address that was moved away comes back, and a drain may leave it here
 	case own.State == view.StateClaiming:
 		return fsm.VRRPBackup, cmp.Or(own.Reason, "the address is moving here")

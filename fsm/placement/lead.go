@@ -28,3 +28,10 @@ func Leaders(members []Candidate, holder string) []Candidate {
 
 // canLead reports whether the member could be the Raft leader.
 func (c Candidate) canLead() bool { return c.Voter && c.Reachable && c.CaughtUp && !c.Report.Stops() }
+
+// CanAnyWrite reports whether a balancer that answers could move an address, as far as its report says.
+func (v View) CanAnyWrite() bool {
+	return slices.ContainsFunc(v.Members, func(candidate Candidate) bool {
+		return candidate.Member.Role == fsm.RoleBalancer && candidate.Reachable && candidate.canWrite()
+	})
+}

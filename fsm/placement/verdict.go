@@ -76,33 +76,47 @@ func (p *placer) buildVerdicts() []Verdict {
 		if addr.Moving { // Until the move is complete, clients still arrive at the previous holder.
 			addr.Holder = addr.From
 		}
-		holder, known := p.findMember(addr.Holder)
-		if !known || holder.Report == nil {
-			continue
-		}
-		verdict := &verdicts[i]
-		verdict.Holder = addr.Holder
-		verdict.Rank = holder.effectivePriority()
-		standbys := p.rankMembers(addr, func(other Candidate) bool { return isEligible(other) && other.Member.ID != addr.Holder })
-		verdict.Lacking = p.listLacking(holder, standbys)
-		if !holder.Reachable { // The last report of a member that no longer answers the leader is out of date.
-			continue
-		}
-		verdict.NoServer = holder.hasLostAllServers()
-		p.addServiceFaults(verdict, holder)
-		p.addHangs(verdict, addr, holder)
-		targets := slices.DeleteFunc(standbys, func(standby rankedTarget) bool { return !p.isTarget(addr, standby.Candidate) })
-		verdict.NoTarget = len(targets) == 0
-		for _, target := range targets {
-			if len(target.concerns.preventing(plannedMove)) > 0 && p.servesSomeClients(addr, holder) {
-				verdict.FailingTargets = append(verdict.FailingTargets, target.displayName())
-			}
-		}
-		if isEligible(holder) {
-			p.addAlternative(verdict, addr, holder, targets)
-		}
+		verdicts[i] = p.buildVerdict(addr)
 	}
 	return verdicts
+}
+
+// JudgeAt returns the Verdict for the address with this index if it were on the member id. The status needs that when
+// only the members' hints say where the address is.
+func (d Decision) JudgeAt(index int, id string) Verdict {
+	addr := d.Addresses[index]
+	addr.Holder, addr.Moving, addr.Ordered = id, false, ""
+	return newPlacer(d.View, d.now).buildVerdict(addr)
+}
+
+// buildVerdict returns how well addr.Holder serves the clients of addr.
+func (p *placer) buildVerdict(addr Address) (verdict Verdict) {
+	holder, known := p.findMember(addr.Holder)
+	if !known || holder.Report == nil {
+		return verdict
+	}
+	verdict.Holder = addr.Holder
+	verdict.Rank = holder.effectivePriority()
+	isStandby := func(other Candidate) bool { return isEligible(other) && other.Member.ID != addr.Holder }
+	standbys := p.rankMembers(addr, isStandby)
+	verdict.Lacking = p.listLacking(holder, standbys)
+	if !holder.Reachable { // The last report of a member that no longer answers the leader is out of date.
+		return verdict
+	}
+	verdict.NoServer = holder.hasLostAllServers()
+	p.addServiceFaults(&verdict, holder)
+	p.addHangs(&verdict, addr, holder)
+	targets := slices.DeleteFunc(standbys, func(other rankedTarget) bool { return !p.isTarget(addr, other.Candidate) })
+	verdict.NoTarget = len(targets) == 0
+	for _, target := range targets {
+		if len(target.concerns.preventing(plannedMove)) > 0 && p.servesSomeClients(addr, holder) {
+			verdict.FailingTargets = append(verdict.FailingTargets, target.displayName())
+		}
+	}
+	if isEligible(holder) {
+		p.addAlternative(&verdict, addr, holder, targets)
+	}
+	return verdict
 }
 
 // addServiceFaults fills in the errors and warnings of verdict from the holder's report on its HAProxy and backends.

@@ -32,7 +32,8 @@ const (
 // Address is one floating IP and its holder.
 type Address struct {
 	IP netip.Addr `json:"ip"`
-	// Holder is the recorded holder; empty if there is none. Instance is the provider's name for it.
+	// Holder is the member that has the address, as far as is known; empty if there is none. Instance is the provider's
+	// name for it.
 	Holder   string       `json:"holder"`
 	Instance string       `json:"instance"`
 	State    AddressState `json:"state"`
@@ -52,6 +53,14 @@ type Address struct {
 	// Kept says that Holder is known to have the address on an own network, although the node that answers has no leader.
 	// The holder has kept it with keep_without_majority, or keepalived has put it there.
 	Kept bool `json:"kept,omitempty"`
+	// IsUnconfirmed says that the cloud fails to say where the address is. Holder is then the member in SeenOn if that
+	// has exactly one, and otherwise the member on which the address was last seen.
+	IsUnconfirmed bool `json:"unconfirmed,omitempty"`
+	// SeenOn names the members whose metadata or interface shows the address. It is set only with IsUnconfirmed, or
+	// without a leader.
+	SeenOn []string `json:"seen_on,omitempty"`
+	// CannotMove says that the address is on the one member in SeenOn, and that no member can write to the cloud.
+	CannotMove bool `json:"cannot_move,omitempty"`
 	// CutOff says why clients do not reach the holder; it is empty if they do, as far as is known.
 	CutOff string `json:"cut_off,omitempty"`
 	// ServedBy is the best standby that serves what the holder's clients miss. It is missing if there is none.
@@ -65,6 +74,8 @@ type Address struct {
 
 	// Own is the state that this node has for this one address.
 	Own MemberState `json:"-"`
+	// LastHolder is what Holder was before a hint has replaced it. It is nil if no hint has.
+	LastHolder *string `json:"-"`
 	// Verdict says what the clients of the address get.
 	Verdict placement.Verdict `json:"-"`
 	// Reach says whether the clients of the address reach the balancers.

@@ -28,8 +28,9 @@ func (s *Status) AddLostHolders(all []LostHolder) {
 		}
 		h.HasTakenOver = s.Addresses[a].Holder != h.Member
 		h.WasGiven = h.HasTakenOver && s.Members[m].State != StateUnreachable
-		if h.HasTakenOver {
+		if seenOn := s.Addresses[a].SeenOn; h.HasTakenOver {
 			s.Addresses[a] = Address{IP: h.IP, Holder: h.Member, Instance: s.Members[m].Instance, State: AddressUnverified}
+			s.Addresses[a].SeenOn = seenOn
 		}
 		s.Addresses[a].Kept = s.OnOwnNetwork()
 		if h.WasGiven {
@@ -40,6 +41,27 @@ func (s *Status) AddLostHolders(all []LostHolder) {
 			s.Members[m].ClientsFail, s.Members[m].Comparison = false, &placement.Comparison{HolderServes: true}
 		}
 		s.LostHolders = append(s.LostHolders, h)
+	}
+}
+
+// UseHints lets the members' hints say where each address is for which AddLostHolders has got no holder. Call it
+// before Diagnose, unless an election is in progress or Others is set: a hint lags behind a move, so a log that is up
+// to date knows better.
+func (s *Status) UseHints() {
+	for i := range s.Addresses {
+		ip := &s.Addresses[i]
+		if slices.ContainsFunc(s.LostHolders, func(h LostHolder) bool { return h.IP == ip.IP }) {
+			continue
+		}
+		if len(ip.SeenOn) == 1 {
+			s.AddLostHolders([]LostHolder{{IP: ip.IP, Member: ip.SeenOn[0]}})
+		}
+		if !s.OnOwnNetwork() && !s.HoldsAlone && !s.LacksHolderProgram {
+			ip.IsUnconfirmed = true
+			if ip.State == AddressClaimed { // Only the hint has shown it there.
+				ip.State, ip.VerifiedAt = AddressUnverified, nil
+			}
+		}
 	}
 }
 

@@ -14,12 +14,28 @@ func (s *Status) AddOtherViews(views []Status) (kept []LostHolder) {
 			s.Members[i] = self
 		}
 		kept = append(kept, theirs.ListOwnKeptAddresses()...)
+		s.addOwnHint(theirs)
 	}
 	s.Others = s.FindViewWithLeader(views)
 	if s.Others != nil && len(s.Others.Addresses) > 0 { // They have a newer log. A witness may list no address.
 		s.Addresses = slices.Clone(s.Others.Addresses)
 	}
 	return kept
+}
+
+// addOwnHint adds the member whose own view is theirs to the SeenOn of each address that its hint has.
+func (s *Status) addOwnHint(theirs Status) {
+	isHinted := func(ip Address) bool { return slices.Contains(ip.SeenOn, theirs.Self) }
+	for i, ip := range s.Addresses {
+		if theirs.hasAddress(ip.IP, isHinted) {
+			s.Addresses[i].SeenOn = addName(ip.SeenOn, theirs.Self)
+		}
+	}
+}
+
+// addName returns a new list in alphabetical order that has the names and name, each once.
+func addName(names []string, name string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, []string{name}))))
 }
 
 // FindViewWithLeader returns the view of a leader other than this node or, failing that, of a member that hears from

@@ -87,16 +87,14 @@ func (s Status) identifyOutageCause(f Finding) OutageCause {
 
 // mayDoubtStand reports whether the doubt f is about a machine that is known to have the address and to run.
 func (s Status) mayDoubtStand(f Finding) bool {
-	hasAddress := func(matches func(Address) bool) bool {
-		return slices.ContainsFunc(s.Addresses, func(ip Address) bool { return ip.IP == f.Address && matches(ip) })
-	}
 	switch member, _ := s.Member(f.Member); f.Code {
 	case Certificate, FailedCheck:
 		return true
 	case HolderDown, NoServer:
-		return member.State != StateUnreachable && hasAddress(func(ip Address) bool { return ip.Moving == nil })
+		isThere := func(ip Address) bool { return ip.Moving == nil && !ip.isOnlyLastSeen() }
+		return member.State != StateUnreachable && s.hasAddress(f.Address, isThere)
 	case Unheld: // A machine outside the cluster has the address.
-		return hasAddress(func(ip Address) bool { return ip.Instance != "" })
+		return s.hasAddress(f.Address, func(ip Address) bool { return ip.Instance != "" })
 	default:
 		return false
 	}

@@ -39,6 +39,8 @@ func (s Status) JudgeClients() (verdict, place string) {
 		worst := s.Problems[max(slices.IndexFunc(s.Problems, isCertain), 0)] // A doubt must not hide a known outage.
 		if i := slices.IndexFunc(s.Addresses, func(ip Address) bool { return ip.IP == worst.Address }); i >= 0 && worst.Code != Unheld {
 			place = ": " + s.DescribePlace(s.Addresses[i])
+		} else if lastSeen := s.describeLastSeen(); lastSeen != "" && !worst.Address.IsValid() {
+			place = ": " + lastSeen
 		}
 		return s.judgeProblem(worst), place
 	}
@@ -67,6 +69,9 @@ func (s Status) JudgeClients() (verdict, place string) {
 	}
 	if s.Electing() { // If this node is cut off, another member has taken over by now.
 		return verdictSeemServed, ", and a leader is being elected"
+	}
+	if lastSeen := s.describeLastSeen(); lastSeen != "" {
+		return verdictSeemServed, ": " + lastSeen
 	}
 	slices.Sort(serving)
 	return verdict, " by " + joinNames(slices.Compact(serving), "and")

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -14,21 +15,25 @@ import (
 func (s Status) mayServeDespite(problem Finding) bool {
 	member, _ := s.Member(problem.Member)
 	switch {
-	case s.mayBeOutOfDate():
+	case s.mayBeOutOfDate(), s.hasAddress(problem.Address, Address.isOnlyLastSeen):
 		return true
 	case problem.Code == Unheld && member.State == StateWitness: // A witness cannot look where the address is.
 		hasLostItsBalancers := !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Role != fsm.RoleWitness })
 		return hasLostItsBalancers || slices.ContainsFunc(s.Members, s.mayHoldWithoutCluster)
 	case problem.Code == Unheld && problem.Cause == CauseNoAddress(problem.Address):
 		// The token may belong to another account, so only the probes can tell that the address is gone.
-		isCutOff := func(ip Address) bool { return ip.IP == problem.Address && ip.CutOff != "" }
-		return !slices.ContainsFunc(s.Addresses, isCutOff)
+		return !s.hasAddress(problem.Address, func(ip Address) bool { return ip.CutOff != "" })
 	case problem.Code != HolderDown && problem.Code != NoServer, member.PortFails:
 		return false
 	case member.State == StateUnreachable: // Even after a clean stop of its daemon, the machine may only be cut off.
 		return s.mayHoldWithoutCluster(member)
 	}
 	return member.MayListen || member.failsOnlyMonitorURL()
+}
+
+// hasAddress reports whether addr is one of the Addresses, and matches.
+func (s Status) hasAddress(addr netip.Addr, matches func(Address) bool) bool {
+	return slices.ContainsFunc(s.Addresses, func(ip Address) bool { return ip.IP == addr && matches(ip) })
 }
 
 // mayBeOutOfDate reports whether the other members may have repaired a fault without this node's knowledge.

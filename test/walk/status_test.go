@@ -210,12 +210,10 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 		own.Raft.LastContactMS = latest.Raft.LastContactMS
 	}
 	own.FailsNetworkTest = !hasNetwork && len(holders) == 0
-	if self := a.node.Contact(); !isElecting && own.Others == nil && len(holders) == 0 && self.Hint != nil {
-		for _, ip := range self.Hint.Held {
-			holders = append(holders, view.LostHolder{IP: ip, Member: self.Name})
-		}
-	}
 	own.AddLostHolders(holders)
+	if !isElecting && own.Others == nil {
+		own.UseHints()
+	}
 	own.Diagnose()
 }
 

@@ -53,10 +53,11 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 		own.Raft.LastContactMS = latest.Raft.LastContactMS
 	}
 	own.FailsNetworkTest = !hasNetwork && len(holders) == 0
-	if !isElecting && own.Others == nil { // The hint lags behind a move, so a log that is up to date knows better.
-		holders = a.addOwnHint(holders)
-	}
 	own.AddLostHolders(holders)
+	if !isElecting && own.Others == nil {
+		own.LacksHolderProgram = a.lacksHolderProgram(*own)
+		own.UseHints()
+	}
 	a.addFirewall(own)
 	if !isStarting {
 		config, shell := os.Getenv("BUOY_CONFIG"), detectShellEnv()
@@ -90,17 +91,12 @@ func (a nodeAPI) hasNetwork(ctx context.Context) bool {
 	return true
 }
 
-// addOwnHint returns holders or, if the API has named none in time, the addresses that the metadata service shows at this machine.
-func (a nodeAPI) addOwnHint(holders []view.LostHolder) []view.LostHolder {
-	self := a.node.Contact()
-	if len(holders) > 0 || self.Hint == nil {
-		return holders
+// lacksHolderProgram returns the value for own.LacksHolderProgram. A witness does not know the balancers' programs.
+func (a nodeAPI) lacksHolderProgram(own view.Status) bool {
+	if a.lost != nil && a.lost.finder.config().Provider.Command != nil {
+		return len(a.lost.finder.config().Provider.Command.Holder) == 0
 	}
-	var own []view.LostHolder
-	for _, ip := range self.Hint.Held {
-		own = append(own, view.LostHolder{IP: ip, Member: self.Name})
-	}
-	return own
+	return slices.ContainsFunc(own.Members, func(m view.Member) bool { return m.Provider == "command" })
 }
 
 // queryMembers returns the own views of the other members in own that answer. errs has an element for each member,

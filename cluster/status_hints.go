@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// This file adds to the status what the members' own machines say about the addresses. None of it moves an address.
+
+// addHints adds the hints to each address whose holder nothing confirms.
+func (b statusBuilder) addHints(status *view.Status) {
+	for i := range status.Addresses {
+		addr := &status.Addresses[i]
+		switch {
+		case b.lead == nil && b.leaderID == "":
+			addr.SeenOn = b.nameHintedMembers(addr.IP) // The daemon adds those of the other members.
+		case b.lead != nil && !b.usesLayer2() && b.isUnconfirmed(*addr):
+			addr.SeenOn = b.nameHintedMembers(addr.IP)
+			addr.CannotMove = len(addr.SeenOn) == 1 && b.canNobodyWrite(addr.IP)
+			status.NoteUnconfirmed(addr)
+		}
+	}
+}
+
+// nameHintedMembers returns the names of the members whose hints have ip, in alphabetical order.
+func (b statusBuilder) nameHintedMembers(ip netip.Addr) (names []string) {
+	for id, hint := range b.collectHints(b.lead, b.now) {
+		if hint.Has(ip) {
+			names = append(names, b.replica.NameOf(id))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// isUnconfirmed reports whether the cloud fails to tell this leader where addr is. A new leader that waits for its
+// first answer counts only if it already knows that it has no access.
+func (b statusBuilder) isUnconfirmed(addr view.Address) bool {
+	known := b.lead.addresses[addr.IP]
+	expectsNoAnswer := !known.known && !b.cfg.Local && b.self.faultOf(causeClaim) != ""
+	return known.isUnanswered || (addr.MayHaveMoved && known.pollsFail) || expectsNoAnswer
+}
+
+// canNobodyWrite reports whether no member could move ip: the cloud keeps failing as it would for all of them, or each
+// balancer that answers has a claim fault.
+func (b statusBuilder) canNobodyWrite(ip netip.Addr) bool {
+	known := b.lead.addresses[ip]
+	hasCloudFailed := known.failsForAll && b.now.Sub(known.failingSince) >= lastingFailureTime
+	return hasCloudFailed || !b.decision.CanAnyWrite()
+}
+
+// listVerdicts returns the verdict for each address of status. Where a hint has named the holder, it judges that member.
+func (b statusBuilder) listVerdicts(status view.Status) []placement.Verdict {
+	verdicts := slices.Clone(b.decision.Verdicts)
+	for i, addr := range status.Addresses {
+		if addr.FollowsHint() {
+			holder, _ := status.Member(addr.Holder)
+			verdicts[i] = b.decision.JudgeAt(i, holder.RaftID)
+		}
+	}
+	return verdicts
+}

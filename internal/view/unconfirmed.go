@@ -1,0 +1,69 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// This file says where an address is while the cloud does not confirm that, as after an operator has moved the address
+// in the console because the token is revoked.
+
+// NoteUnconfirmed marks ip, which is one of the Addresses, as unconfirmed. If exactly one member's metadata has the
+// address, that member becomes its Holder. Call it after setting SeenOn.
+func (s *Status) NoteUnconfirmed(ip *Address) {
+	ip.IsUnconfirmed = true
+	if len(ip.SeenOn) == 1 && ip.SeenOn[0] != ip.Holder {
+		holder, _ := s.Member(ip.SeenOn[0])
+		ip.LastHolder = new(ip.Holder)
+		ip.Holder, ip.Instance, ip.FormerMember = holder.ID, holder.Instance, ""
+		// These are about the last holder.
+		ip.VerifiedAt, ip.Since, ip.Moving, ip.Pinned, ip.MayHaveMoved = nil, nil, nil, nil, false
+	}
+	if ip.State != AddressLost && ip.Moving == nil {
+		ip.State = AddressUnverified
+	}
+}
+
+// FollowsHint reports whether only a hint says that the Holder has ip, and no longer the member on which it was last seen.
+func (ip Address) FollowsHint() bool { return ip.LastHolder != nil }
+
+// IsLastHolder reports whether m has an address if no hint counts.
+func (s Status) IsLastHolder(m Member) bool {
+	return slices.ContainsFunc(s.Addresses, func(ip Address) bool {
+		return *cmp.Or(ip.LastHolder, &ip.Holder) == m.ID
+	})
+}
+
+// isOnlyLastSeen reports whether neither the cloud nor the members know that the Holder still has ip.
+func (ip Address) isOnlyLastSeen() bool {
+	return ip.IsUnconfirmed && len(ip.SeenOn) != 1 && ip.Holder != "" && ip.State != AddressLost
+}
+
+// describeLastSeen returns where the addresses were last seen whose place nobody knows, or "" if there are none.
+func (s Status) describeLastSeen() string {
+	unknown := slices.DeleteFunc(slices.Clone(s.Addresses), func(ip Address) bool { return !ip.isOnlyLastSeen() })
+	var holders []string
+	for _, ip := range unknown {
+		holders = append(holders, ip.Holder)
+	}
+	slices.Sort(holders)
+	switch len(unknown) {
+	case 0:
+		return ""
+	case 1:
+		return s.DescribePlace(unknown[0])
+	}
+	return fmt.Sprintf("%d addresses were last seen on %s", len(unknown), joinNames(slices.Compact(holders), "and"))
+}
+
+// DescribeStuckAddress returns the fact that member has an address which no member can move, or false if it has none.
+func (s Status) DescribeStuckAddress(member string) (fact string, isStuck bool) {
+	for _, ip := range s.Addresses {
+		if ip.CannotMove && ip.Holder == member {
+			const format = "%s has %s according to its metadata, and no member can write to the cloud to move it"
+			return fmt.Sprintf(format, member, ip.IP), true
+		}
+	}
+	return "", false
+}
