@@ -88,6 +88,8 @@ type Config struct {
 	// Guard lets this machine keep its addresses without a majority. If it is nil, they are released when the node's
 	// term as leader ends.
 	Guard Guard
+	// Manual lets this node take over or remove an address that an operator has added by hand. It may be nil.
+	Manual ManualAddresses
 	// PollRenewal reports whether the Claimer has got a new token since the last call. It may be nil.
 	PollRenewal func() bool
 	// SelfTestProvesWrite says that the Claimer's self-test proves the right to write, which verifying an address does not.

@@ -36,6 +36,9 @@ func (l *loop) explainReclaim(order *fsm.Order, now time.Time) {
 		order.From = keepalivedName
 		order.Code = fsm.MoveOther
 		order.Reason = "an operator has handed the address over to buoy"
+	case reclaimManual:
+		order.Code = fsm.MoveOther
+		order.Reason = order.From + " took over the address that was added there by hand"
 	default:
 		order.Code = fsm.MoveDrift
 		order.Reason = "the address had been moved away"

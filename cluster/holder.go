@@ -50,6 +50,7 @@ type observedLocation struct {
 	member     string    // ID of the target that the address has reached; "" if it was found elsewhere
 	verifiedAt time.Time // when the cloud said so; zero if the provider cannot tell the holder
 	known      bool      // the cloud has answered in this term
+	isAlsoHere bool      // on an own network, this machine had the address too when instance answered for it
 }
 
 // loadMemory returns what the next claim of ip must know about earlier claims. The first call in a term builds that

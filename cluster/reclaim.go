@@ -14,6 +14,8 @@ const (
 	// reclaimFromKeepalived says that this machine has the address only as long as keepalived keeps it there. A
 	// verification finds that out: see assigner.Holding.HeldByKeepalived.
 	reclaimFromKeepalived reclaimCause = "keepalived"
+	// reclaimManual says that this machine has the address only because an operator has added it by hand.
+	reclaimManual reclaimCause = "manual"
 )
 
 // NoteLapse tells the node that its provider has given up ip, which it had claimed in term. Call it from

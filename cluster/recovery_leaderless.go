@@ -84,14 +84,19 @@ func (n *Node) readAllHolders(ctx context.Context) []string {
 	return instances
 }
 
-// adoptManualMoves logs each address that the review has found at another eligible member as that member's. The status advises such
-// a move, and to undo it would only cut the clients' connections again.
+// adoptManualMoves logs each address that an operator has moved to another eligible member as that member's. In a cloud
+// the review has found it there, and with layer2 the member reports it. The status advises such a move, and to undo it
+// would only cut the clients' connections again.
 func (l *loop) adoptManualMoves() {
 	t, r := l.lead, l.readRaft()
 	if t.review == nil {
 		return
 	}
-	for i, instance := range t.review.holders {
+	holders := t.review.holders
+	if l.cfg.Manual != nil {
+		holders = l.findManualHolders(l.decide(r))
+	}
+	for i, instance := range holders {
 		ip, found := l.cfg.FloatingIPs[i], r.state.MemberWith(instance).ID
 		logged, a := r.state.Claims[ip].Holder, t.addressOf(ip)
 		if logged == "" || found == logged || found == r.state.Orders[ip].To {

@@ -10,14 +10,17 @@ import (
 
 // This file adds to the status what the members' own machines say about the addresses. None of it moves an address.
 
-// addHints adds the hints to each address whose holder nothing confirms.
+// addHints adds the members' knowledge to each address whose holder nothing confirms, or that several machines have.
 func (b statusBuilder) addHints(status *view.Status) {
 	for i := range status.Addresses {
 		addr := &status.Addresses[i]
 		switch {
 		case b.lead == nil && b.leaderID == "":
 			addr.SeenOn = b.nameHintedMembers(addr.IP) // The daemon adds those of the other members.
-		case b.lead != nil && !b.usesLayer2() && b.isUnconfirmed(*addr):
+			status.NoteOwnManual(addr)
+		case b.lead != nil && b.usesLayer2():
+			addr.SeenOn = b.nameRivalHolders(addr.IP)
+		case b.lead != nil && b.isUnconfirmed(*addr):
 			addr.SeenOn = b.nameHintedMembers(addr.IP)
 			addr.CannotMove = len(addr.SeenOn) == 1 && b.canNobodyWrite(addr.IP)
 			status.NoteUnconfirmed(addr)
@@ -33,6 +36,28 @@ func (b statusBuilder) nameHintedMembers(ip netip.Addr) (names []string) {
 		}
 	}
 	slices.Sort(names)
+	return names
+}
+
+// nameRivalHolders returns the machines on an own network that have ip, in alphabetical order, or nil unless there are
+// several. The other members' hints do not count, because they still have the address for a moment after each move.
+func (b statusBuilder) nameRivalHolders(ip netip.Addr) (names []string) {
+	for _, entry := range b.lead.manual {
+		if entry.ip == ip {
+			names = append(names, b.replica.NameOf(entry.member))
+		}
+	}
+	known := b.lead.addresses[ip]
+	if (len(names) > 0 || known.isAlsoHere) && b.isOnInterface(ip) {
+		names = append(names, b.cfg.Member.Name)
+		if known.isAlsoHere {
+			names = append(names, b.nameOfInstance(known.instance))
+		}
+	}
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) < 2 {
+		return nil
+	}
 	return names
 }
 

@@ -40,16 +40,14 @@ func (f *flushTimer) restart() {
 // noteAddresses takes the addresses of all interfaces, and reports whether the usable interface with this index is to
 // get no floating IP yet.
 func (f *flushTimer) noteAddresses(index int, list []netlink.Addr) (isWaiting bool) {
-	isConfigured := slices.ContainsFunc(list, func(entry netlink.Addr) bool {
-		ip := toNetipAddr(entry)
-		isFromKernel := ip.Is6() && ip.IsLinkLocalUnicast() // Such an address comes with the carrier.
-		return entry.LinkIndex == index && isForeign(entry) && !isFromKernel
+	hasAddress := slices.ContainsFunc(list, func(entry netlink.Addr) bool {
+		return entry.LinkIndex == index && isConfigured(entry)
 	})
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := clock.Boottime()
 	switch {
-	case isConfigured:
+	case hasAddress:
 		f.end = 0
 	case f.end == 0:
 		f.end = now + flushWait

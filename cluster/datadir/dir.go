@@ -81,6 +81,12 @@ func Check(path, clusterName, name string) error {
 	return nil
 }
 
+// HasDatabase reports whether a daemon has ever opened the directory at path. It changes nothing.
+func HasDatabase(path string) bool {
+	_, err := os.Stat(filepath.Join(path, databaseFile))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 func lockAndOpen(path, clusterName, name string) (*Dir, error) {
 	if err := makeDir(path); err != nil {
 		return nil, err

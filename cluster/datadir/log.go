@@ -45,6 +45,13 @@ func (d *Dir) applyLog(state *fsm.FSM) (Log, error) {
 	return l, nil
 }
 
+// HasCluster reports whether the node has formed or joined a cluster, which always leaves an entry or a snapshot.
+func (d *Dir) HasCluster() bool {
+	last, _ := d.Logs.LastIndex() // Open has read both stores.
+	snapshots, _ := d.Snapshots.List()
+	return last > 0 || len(snapshots) > 0
+}
+
 // ResetInterruptedInit resets the term after an interrupted init, so that init can be repeated. The stored term is safe to
 // reset if the node has no log entries and has not voted.
 func (d *Dir) ResetInterruptedInit() error {

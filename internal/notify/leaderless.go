@@ -92,6 +92,8 @@ func (id Identity) describeLeaderlessEnd(a alert) string {
 	switch {
 	case holder == "":
 		return fmt.Sprintf("%s was without a leader for %v", id.Node, length)
+	case a.status.Raft.Leader == "":
+		return fmt.Sprintf("%s has %s by hand, after %v without a leader", holder, addresses, length)
 	case a.loss.Kind == view.LossCertain:
 		return fmt.Sprintf("%s has %s, after an outage of %v", holder, addresses, length)
 	case holder == id.Node && a.event.From == id.Node && (a.loss.Kind == view.LossGivenUp || a.outages > 0):

@@ -51,13 +51,13 @@ type Address struct {
 	// Succession is missing without a leader.
 	Succession *Succession `json:"succession,omitempty"`
 	// Kept says that Holder is known to have the address on an own network, although the node that answers has no leader.
-	// The holder has kept it with keep_without_majority, or keepalived has put it there.
+	// The holder has kept it with keep_without_majority, or keepalived or an operator has put it there.
 	Kept bool `json:"kept,omitempty"`
 	// IsUnconfirmed says that the cloud fails to say where the address is. Holder is then the member in SeenOn if that
 	// has exactly one, and otherwise the member on which the address was last seen.
 	IsUnconfirmed bool `json:"unconfirmed,omitempty"`
-	// SeenOn names the members whose metadata or interface shows the address. It is set only with IsUnconfirmed, or
-	// without a leader.
+	// SeenOn names the members whose metadata or interface shows the address. It is set only with IsUnconfirmed, without
+	// a leader, or if several machines on an own network have the address. A stranger is named by its MAC address.
 	SeenOn []string `json:"seen_on,omitempty"`
 	// CannotMove says that the address is on the one member in SeenOn, and that no member can write to the cloud.
 	CannotMove bool `json:"cannot_move,omitempty"`

@@ -38,6 +38,8 @@ func (f Finding) isHiddenBy(other Finding) bool {
 		return false
 	case other.Code == NoNetwork, f.repeatsCloudError(other):
 		return true
+	case f.Code == Unconfirmed && other.Code == Duplicate:
+		return f.Address == other.Address
 	case f.Cause == causeSilentMachine && other.Code == NoLeader:
 		return true
 	case !other.IsAboutAll && (other.Member != f.Member || f.Member == ""):

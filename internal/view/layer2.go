@@ -31,9 +31,12 @@ func (s Status) KnowsOnlyLastHolder(ip Address) bool {
 	return ip.Holder == s.Self || (!s.Electing() && !isConfirmedByOthers)
 }
 
-// MayBeKeptElsewhere reports whether it is worth asking the segment who has the addresses: another member may keep them, and this node
-// keeps none.
+// MayBeKeptElsewhere reports whether it is worth asking the segment who has the addresses: another member may keep
+// them, and this node keeps none. Or this node has an address by hand, which the others may have claimed too.
 func (s Status) MayBeKeptElsewhere() bool {
+	if own, _ := s.Own(); len(own.Manual) > 0 {
+		return true
+	}
 	keepsNone := len(s.listUnkeptAddresses()) == len(s.Addresses)
 	return keepsNone && slices.ContainsFunc(s.Members, func(m Member) bool { return m.KeepsAddresses && m.ID != s.Self })
 }
@@ -59,6 +62,9 @@ func (s Status) mayOtherHaveAddress() bool {
 
 // describeKeptAddresses returns which member has the addresses, all of which are kept.
 func (s Status) describeKeptAddresses() string {
+	if i := slices.IndexFunc(s.Addresses, s.isManual); i >= 0 {
+		return "The address was added by hand on " + s.Addresses[i].Holder
+	}
 	if holder, isKept := s.findKeepingMember(); isKept && s.Paused == nil { // During a pause, the address may be keepalived's.
 		return holder.ID + " keeps the address, but would lose it if buoy restarted there"
 	}

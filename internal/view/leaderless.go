@@ -177,7 +177,7 @@ func (s Status) addLeaderlessOutlook(f Finding) Finding {
 		if holder, _ := s.Member(ip.Holder); holder.ClientsFail || ip.Verdict.ClientsGetErrors() {
 			f = f.withHealth(HealthDegraded).At(ip.IP)
 		}
-		if s.wasMovedByHand(ip) {
+		if s.wasMovedByHand(ip) && !s.isManual(ip) {
 			f = f.AddSentence("%s has been moved to %s", ip.IP, ip.Holder)
 		}
 	}

@@ -32,7 +32,10 @@ func (s *Status) AddLostHolders(all []LostHolder) {
 			s.Addresses[a] = Address{IP: h.IP, Holder: h.Member, Instance: s.Members[m].Instance, State: AddressUnverified}
 			s.Addresses[a].SeenOn = seenOn
 		}
-		s.Addresses[a].Kept = s.OnOwnNetwork()
+		if s.OnOwnNetwork() {
+			s.Addresses[a].Kept = true
+			s.Addresses[a].SeenOn = addName(s.Addresses[a].SeenOn, h.Member)
+		}
 		if h.WasGiven {
 			s.Addresses[a].State, s.Addresses[a].VerifiedAt = AddressClaimed, new(s.Time)
 		}
@@ -53,7 +56,7 @@ func (s *Status) UseHints() {
 		if slices.ContainsFunc(s.LostHolders, func(h LostHolder) bool { return h.IP == ip.IP }) {
 			continue
 		}
-		if len(ip.SeenOn) == 1 {
+		if len(ip.SeenOn) == 1 || s.isDuplicate(*ip) {
 			s.AddLostHolders([]LostHolder{{IP: ip.IP, Member: ip.SeenOn[0]}})
 		}
 		if !s.OnOwnNetwork() && !s.HoldsAlone && !s.LacksHolderProgram {

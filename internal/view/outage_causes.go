@@ -88,7 +88,7 @@ func (s Status) identifyOutageCause(f Finding) OutageCause {
 // mayDoubtStand reports whether the doubt f is about a machine that is known to have the address and to run.
 func (s Status) mayDoubtStand(f Finding) bool {
 	switch member, _ := s.Member(f.Member); f.Code {
-	case Certificate, FailedCheck:
+	case Certificate, FailedCheck, Duplicate:
 		return true
 	case HolderDown, NoServer:
 		isThere := func(ip Address) bool { return ip.Moving == nil && !ip.isOnlyLastSeen() }

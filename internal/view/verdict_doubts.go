@@ -17,6 +17,8 @@ func (s Status) mayServeDespite(problem Finding) bool {
 	switch {
 	case s.mayBeOutOfDate(), s.hasAddress(problem.Address, Address.isOnlyLastSeen):
 		return true
+	case s.hasAddress(problem.Address, s.isDuplicate):
+		return true
 	case problem.Code == Unheld && member.State == StateWitness: // A witness cannot look where the address is.
 		hasLostItsBalancers := !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Role != fsm.RoleWitness })
 		return hasLostItsBalancers || slices.ContainsFunc(s.Members, s.mayHoldWithoutCluster)

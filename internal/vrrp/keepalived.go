@@ -26,6 +26,18 @@ func KeepalivedManages(ip netip.Addr) bool { return mayAnyMove("", FindRunning("
 // KeepalivedMayAdd reports whether keepalived may move ip, now or when it has been started again.
 func KeepalivedMayAdd(ip netip.Addr) bool { return mayAnyMove("", findRunningOrEnabled(""), ip) }
 
+// DropPossiblyManaged returns those of ips that no running keepalived can be moving. It returns none while a keepalived
+// runs whose configuration this process cannot read completely.
+func DropPossiblyManaged(ips []netip.Addr) []netip.Addr { return dropPossiblyManaged("", ips) }
+
+func dropPossiblyManaged(root string, ips []netip.Addr) []netip.Addr {
+	running := FindRunning(root)
+	if slices.ContainsFunc(running, func(k Keepalived) bool { return !k.readConfig(root).isComplete }) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(ips), func(ip netip.Addr) bool { return mayAnyMove(root, running, ip) })
+}
+
 // mayAnyMove reports whether one of all may move ip. Setup's list counts until the daemon has understood a newer configuration, because
 // the daemon must start wherever setup has accepted the configuration.
 func mayAnyMove(root string, all []Keepalived, ip netip.Addr) bool {

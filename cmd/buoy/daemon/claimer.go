@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -9,6 +10,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/layer2"
 	"github.com/buoy-lb/buoy/cluster"
+	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/api"
 )
@@ -33,6 +35,29 @@ func newGuard(p assigner.Provider, cfg config.Provider) cluster.Guard {
 		return segment.Guard()
 	}
 	return nil
+}
+
+// claimingNode is the daemon's wiring.Node. The provider gets it before the cluster node is opened.
+type claimingNode struct{ parts *parts }
+
+// NoteLapse needs the cluster node, but only a claim of that node can lapse.
+func (c claimingNode) NoteLapse(ip netip.Addr, term uint64) { c.parts.node.NoteLapse(ip, term) }
+
+// IsMember asks the cluster node or, while the daemon starts, the data directory.
+func (c claimingNode) IsMember() bool {
+	if node := c.parts.node; node != nil {
+		return len(node.LastStatus().Members) > 0
+	}
+	cfg := c.parts.cfg
+	if !datadir.HasDatabase(cfg.Node.DataDir) {
+		return false
+	}
+	dir, err := datadir.Open(cfg.Node.DataDir, cfg.Cluster, cfg.Node.ID)
+	if err != nil {
+		return true // The start fails with that error in a moment.
+	}
+	defer dir.Close()
+	return dir.HasCluster()
 }
 
 // tokenRenewedFunc returns the function that reports whether p has got a new token, or nil if p has no such function.

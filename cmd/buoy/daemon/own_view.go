@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/buoy-lb/buoy/assigner/layer2"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/clock"
@@ -64,6 +65,9 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 		own.Recovery = adviseRecoveryCommands(os.Args, config, shell)
 		if own.Node.Provider == wiring.DigitalOcean {
 			own.AssignCommand = shell.asRoot() + formatProgram(os.Args, config) + " assign"
+		}
+		if segment, isLayer2 := a.holders.provider.(*layer2.Provider); isLayer2 && !isElecting {
+			own.Interface, own.AddableIPs = segment.Interface(), segment.ListAddable()
 		}
 	}
 	own.Diagnose()

@@ -1,0 +1,115 @@
+package view
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/buoy-lb/buoy/internal/remedy"
+)
+
+// This file is about adding an address by hand on an own network, and about two machines that have one address.
+
+// adviseOnManualAddress returns how to add the addresses that no machine is known to have. It is empty unless this node
+// serves, and buoy could take all of them over later.
+func (s Status) adviseOnManualAddress() remedy.Advice {
+	var missing []netip.Addr
+	for _, ip := range s.Addresses {
+		if !ip.Kept {
+			missing = append(missing, ip.IP)
+		}
+	}
+	own, _ := s.Own()
+	isUnaddable := func(ip netip.Addr) bool { return !slices.Contains(s.AddableIPs, ip) }
+	if len(missing) == 0 || own.CannotServe() || slices.ContainsFunc(missing, isUnaddable) {
+		return remedy.Advice{}
+	}
+	which := "the addresses, and then add them"
+	if len(missing) == 1 {
+		which = missing[0].String() + ", and then add it"
+	}
+	const format = ". To serve the clients now, make sure that no other machine answers for %s on %s: %s"
+	return remedy.Advise(format, which, s.Self, formatAddCommand(missing, s.Interface))
+}
+
+// formatAddCommand returns the shell command that adds ips to an interface. An IPv6 address is deprecated, like that of
+// a claim, so that the machine's own connections do not start from it.
+func formatAddCommand(ips []netip.Addr, device string) remedy.Command {
+	var commands []string
+	for _, isIPv6 := range []bool{false, true} {
+		var prefixes []string
+		for _, ip := range ips {
+			if ip.Is6() == isIPv6 {
+				prefixes = append(prefixes, netip.PrefixFrom(ip, ip.BitLen()).String())
+			}
+		}
+		options := "dev " + device
+		if isIPv6 {
+			options += " preferred_lft 0"
+		}
+		if len(prefixes) == 1 {
+			commands = append(commands, fmt.Sprintf("sudo ip address add %s %s", prefixes[0], options))
+		} else if len(prefixes) > 1 {
+			const loop = "for ip in %s; do sudo ip address add $ip %s; done"
+			commands = append(commands, fmt.Sprintf(loop, strings.Join(prefixes, " "), options))
+		}
+	}
+	return remedy.Command(strings.Join(commands, "; "))
+}
+
+// NoteOwnManual makes this node, which has no leader, the holder of ip if an operator has added ip here by hand. ip is
+// one of the Addresses.
+func (s *Status) NoteOwnManual(ip *Address) {
+	own, _ := s.Own()
+	if slices.Contains(own.Manual, ip.IP) {
+		*ip = Address{
+			IP: ip.IP, Holder: own.ID, Instance: own.Instance, State: AddressUnverified, Term: ip.Term,
+			Kept: true, SeenOn: []string{own.ID}, LastHolder: new(ip.Holder),
+		}
+	}
+}
+
+// isManual reports whether the holder of ip has it because an operator has added it by hand.
+func (s Status) isManual(ip Address) bool {
+	holder, _ := s.Member(ip.Holder)
+	return holder.State != StateUnreachable && slices.Contains(holder.Manual, ip.IP)
+}
+
+// isDuplicate reports whether several machines on an own network have ip. It needs only what is sent as JSON.
+func (s Status) isDuplicate(ip Address) bool { return len(ip.SeenOn) > 1 && s.OnOwnNetwork() }
+
+// describeMachines returns the machines in the SeenOn of ip as part of a sentence. It leaves out the one named except.
+func (s Status) describeMachines(ip Address, except string) string {
+	var machines []string
+	for _, name := range ip.SeenOn {
+		if _, isMember := s.Member(name); !isMember {
+			machines = append(machines, Address{Instance: name}.HolderText())
+		} else if name != except {
+			machines = append(machines, name)
+		}
+	}
+	return joinNames(machines, "and")
+}
+
+// duplicateFindings returns a problem for each address that several machines have. Clients go to whichever machine the
+// router has heard last, and a failover does not take the address from a machine on which buoy has not added it.
+func (s Status) duplicateFindings() (found []Finding) {
+	for _, ip := range s.Addresses {
+		if !s.isDuplicate(ip) {
+			continue
+		}
+		where := "all but one of them"
+		if slices.Contains(ip.SeenOn, s.Raft.Leader) {
+			where = s.describeMachines(ip, s.Raft.Leader)
+		}
+		fact := fmt.Sprintf("%s is on %s at once, so its clients may arrive at either", ip.IP, s.describeMachines(ip, ""))
+		const advice = "remove it on %s, and from the network configuration there: %s. " +
+			"If keepalived or another cluster has added it, stop that instead"
+		f := NewFinding(Duplicate, fact).Because("several machines", ip.IP).At(ip.IP).
+			Advise(advice, where, remedy.Commandf("sudo ip address flush to %s", ip.IP))
+		f.IsUncertain = true
+		found = append(found, f)
+	}
+	return found
+}
