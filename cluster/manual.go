@@ -42,21 +42,6 @@ func (n *Node) isOnInterface(ip netip.Addr) bool {
 	return n.hint.Load().Has(ip) || slices.Contains(n.listManual(), ip)
 }
 
-// reportManual puts the manual addresses of this machine into its report. If this node leads, and has one of them only
-// by hand, that address needs a claim.
-func (l *loop) reportManual(manual []netip.Addr) {
-	l.self.update(func(report *fsm.Report) { report.Manual = manual })
-	if l.lead == nil {
-		return
-	}
-	for _, ip := range manual {
-		if addr := l.lead.addressOf(ip); !l.hint.Load().Has(ip) {
-			addr.reclaimCause = reclaimManual
-			addr.wasVacant = false // During a pause, the holder must not claim the address any more.
-		}
-	}
-}
-
 // mayRemoveManual reports whether there is a leader, and this node knows that there is no pause.
 func (r reading) mayRemoveManual() bool {
 	return r.leaderID != "" && r.caughtUp && r.hasRecentLeader() && r.state.Paused == nil
@@ -74,10 +59,16 @@ func (l *loop) removeManualIfClaimed(current reading) {
 		hint := l.fetchLeaderHint(current)
 		claimed := slices.DeleteFunc(slices.Clone(report.Manual), func(ip netip.Addr) bool { return !hint.Has(ip) })
 		if len(claimed) > 0 && l.readRaft().mayRemoveManual() { // A pause may have begun meanwhile.
-			l.removeManual(claimed)
+			if err := l.cfg.Manual.RemoveManual(claimed...); err != nil {
+				l.log.Debug("cannot remove an address that was added by hand", "error", err) // The status shows that.
+			}
 		}
+		// The report keeps the entries meanwhile, so the leader learns of them even if they are removed at once.
 		_ = clock.Sleep(l.ctx, manualPollInterval) // The loop has ended if that fails.
-		l.postToLoop(func(l *loop) { l.isRemovingManual = false })
+		l.postToLoop(func(l *loop) {
+			l.isRemovingManual = false
+			l.readHint()
+		})
 	})
 }
 
@@ -93,15 +84,6 @@ func (l *loop) fetchLeaderHint(current reading) *fsm.Hint {
 		return nil
 	}
 	return contact.Hint
-}
-
-// removeManual removes the operator's entries for ips, and has the loop report the result.
-func (l *loop) removeManual(ips []netip.Addr) {
-	if err := l.cfg.Manual.RemoveManual(ips...); err != nil {
-		l.log.Debug("cannot remove an address that was added by hand", "error", err) // The status shows the result.
-		return
-	}
-	l.postToLoop((*loop).readHint)
 }
 
 // trackManual makes a leader look at an address again when a member reports a new manual entry for it, or the end of
@@ -125,8 +107,14 @@ func (l *loop) trackManual(decision placement.Decision, now time.Time) {
 	}
 	for _, entry := range current {
 		// If this node has the address, the entry is about to be removed. A claim would only count that as a drift.
-		if !slices.Contains(l.lead.manual, entry) && !l.hint.Load().Has(entry.ip) {
-			l.lead.addressOf(entry.ip).due = now
+		if slices.Contains(l.lead.manual, entry) || l.hint.Load().Has(entry.ip) {
+			continue
+		}
+		addr := l.lead.addressOf(entry.ip)
+		addr.due = now
+		addr.wasVacant = false // During a pause, the holder must not claim the address any more.
+		if entry.member == l.cfg.Member.ID {
+			addr.reclaimCause = reclaimManual
 		}
 	}
 	l.lead.manual = current

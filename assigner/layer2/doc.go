@@ -42,10 +42,14 @@
 // The right to write is checked right before the address is added, and again right after. If it has
 // ended in between, the address is removed before it has been announced.
 //
-// An address that was configured on this machine by hand or by another program is never changed: the
-// provider refuses to work with it. The exception is a running keepalived that has the address in its
-// configuration and on the same interface. The address is then shared: a paused cluster sees it here,
-// and a claim leaves keepalived's entry alone. The keeper adds its own when that entry is gone.
+// The provider refuses to work with an address that was configured on this machine by hand or by another program, and
+// does not change it. There are two exceptions, both only on the configured interface:
+//
+//   - A running keepalived has the address in its configuration. The address is then shared: a paused cluster sees it
+//     here, and a claim leaves keepalived's entry alone. The keeper adds its own when that entry is gone.
+//   - It is a manual address (manual.go): this machine is a member, no running keepalived may manage the address, and it
+//     is not the interface's first address of its family. A claim takes it over, and the node removes it on request.
+//     The kernel's order tells which address is the first. For IPv6 that takes a kernel that lists the newest first.
 //
 // The package needs CAP_NET_ADMIN to change addresses, and CAP_NET_RAW to send ARP and neighbour
 // discovery messages.

@@ -11,14 +11,17 @@ import (
 
 // This file is about adding an address by hand on an own network, and about two machines that have one address.
 
-// adviseOnManualAddress returns how to add the addresses that no machine is known to have. It is empty unless this node
-// serves, and buoy could take all of them over later.
+// adviseOnManualAddress returns how to add the addresses that no machine is known to have, or what may remain to be
+// done afterwards. It offers the step only if this node serves, and buoy could take all of them over later.
 func (s Status) adviseOnManualAddress() remedy.Advice {
 	var missing []netip.Addr
 	for _, ip := range s.Addresses {
 		if !ip.Kept {
 			missing = append(missing, ip.IP)
 		}
+	}
+	if len(missing) == 0 && slices.ContainsFunc(s.Addresses, s.isManual) {
+		return remedy.Advise(". If clients do not follow the address, clear its ARP or neighbour entry on the router")
 	}
 	own, _ := s.Own()
 	isUnaddable := func(ip netip.Addr) bool { return !slices.Contains(s.AddableIPs, ip) }
@@ -74,6 +77,11 @@ func (s *Status) NoteOwnManual(ip *Address) {
 func (s Status) isManual(ip Address) bool {
 	holder, _ := s.Member(ip.Holder)
 	return holder.State != StateUnreachable && slices.Contains(holder.Manual, ip.IP)
+}
+
+// isOnlyManual reports whether ip is manual, and no claim is about to take it over.
+func (s Status) isOnlyManual(ip Address) bool {
+	return s.isManual(ip) && (s.Raft.Leader == "" || s.Paused != nil)
 }
 
 // isDuplicate reports whether several machines on an own network have ip. It needs only what is sent as JSON.

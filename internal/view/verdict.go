@@ -45,7 +45,8 @@ func (s Status) JudgeClients() (verdict, place string) {
 		return s.judgeProblem(worst), place
 	}
 	verdict = verdictServed
-	if slices.ContainsFunc(s.Problems, s.mayHideFailingClients) {
+	// Nothing has announced an address that was added by hand, so the router may still send the clients elsewhere.
+	if slices.ContainsFunc(s.Problems, s.mayHideFailingClients) || slices.ContainsFunc(s.Addresses, s.isOnlyManual) {
 		verdict = verdictSeemServed
 	}
 	var serving []string

@@ -233,3 +233,28 @@ func TestAConfigurationCountsBeforeTheList(t *testing.T) {
 		t.Errorf("found %+v", k)
 	}
 }
+
+func TestWhichAddressesARunningKeepalivedMayManage(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		config             string // "" if it cannot be read
+		runs, mayBeManaged bool
+	}{
+		"it has the address":           {movesIt, true, true},
+		"it has another":               {movesOther, true, false},
+		"its file cannot be read":      {"", true, true},
+		"it is enabled, and has ended": {movesIt, false, false},
+	} {
+		m := newMachine(t)
+		m.enable(UsualUnit)
+		if c.config != "" {
+			m.write(usualConfig, c.config)
+		}
+		if c.runs {
+			m.run(UsualUnit, "/usr/sbin/keepalived")
+		}
+		if left := dropPossiblyManaged(m.root, []netip.Addr{floatingIP}); (len(left) == 0) != c.mayBeManaged {
+			t.Errorf("%s: %v are left", name, left)
+		}
+	}
+}

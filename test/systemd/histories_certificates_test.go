@@ -157,6 +157,7 @@ func TestHistoryCertificatesMoveNothing(t *testing.T) {
 	lb1.installCertificate("www", time.Now().Add(60*day))
 	s.wantHolderAndMoves("lb1", 1)
 	lb1.awaitFindingCode(view.HealthWarning, view.Certificate, lb1)
+	lb2.awaitVerdict("Clients seem to be served by lb1")
 	lb1.run("sed -i 's/level admin/level user/' /etc/haproxy/haproxy.cfg; chmod 700 /etc/haproxy/certs; systemctl reload haproxy")
 	s.wantHolderAndMoves("lb1", 1)
 	lb1.awaitFindingCode(view.HealthWarning, view.Certificate, lb1)

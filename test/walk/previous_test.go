@@ -35,6 +35,8 @@ func setGuard(cfg *cluster.Config, guard host.Guard) {
 		host.Guard
 	}{cfg.Claimer, guard}
 }
+
+func setManual(*cluster.Config, host.Machine) {}
 `
 
 // TestSimBesideThePreviousRelease wants a cluster of two releases neither to fight, nor to lose a failover that the previous release

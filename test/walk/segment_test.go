@@ -19,6 +19,8 @@ type carriedAddress struct {
 type carriedClaim struct {
 	term   uint64
 	isKept bool // the term has ended: see guard
+	// isManual says that there is no claim, and that an operator has added the address.
+	isManual bool
 }
 
 // carries reports whether ip is on the machine's interface. The caller has the lock.
@@ -40,10 +42,10 @@ func (m *machine) findOtherCarrier(ip netip.Addr) (found *machine) {
 // dropCarriedSoon lets the kernel remove the addresses that the daemon no longer renews. The caller has the lock.
 func (m *machine) dropCarriedSoon() {
 	for carried, claim := range m.cloud.carried {
-		if carried.machine == m {
+		if carried.machine == m && !claim.isManual {
 			time.AfterFunc(time.Second, func() {
 				m.locked(func() {
-					if m.cloud.carried[carried].term == claim.term {
+					if m.cloud.carried[carried].term == claim.term && !m.hasByHand(carried.ip) {
 						delete(m.cloud.carried, carried)
 					}
 				})
@@ -72,6 +74,7 @@ func (s segment) Holder(ctx context.Context, ip netip.Addr) (h assigner.Holding,
 			h.Instance = other.member.Instance
 		case s.keeps(ip) && assigner.IsRoutine(ctx):
 			h = assigner.Holding{Instance: s.member.Instance, Vacant: true}
+		case s.hasByHand(ip) && !assigner.IsRoutine(ctx):
 		case s.carries(ip) && !s.keeps(ip):
 			h.Instance = s.member.Instance
 		default:
@@ -135,7 +138,7 @@ func (s segment) checkCarrier() error {
 func (s segment) Hint(context.Context) (held []netip.Addr, _ error) {
 	s.locked(func() {
 		for _, ip := range s.ips {
-			if s.carries(ip) && s.public != noCarrier {
+			if s.carries(ip) && !s.hasByHand(ip) && s.public != noCarrier {
 				held = append(held, ip)
 			}
 		}
@@ -146,9 +149,52 @@ func (s segment) Hint(context.Context) (held []netip.Addr, _ error) {
 func (s segment) Release(ctx context.Context, ip netip.Addr) error {
 	s.locked(func() {
 		carried, term := carriedAddress{s.machine, ip}, assigner.Epoch(ctx)
-		if !s.isKilled() && (term == 0 || s.cloud.carried[carried].term <= term) {
+		if !s.isKilled() && !s.hasByHand(ip) && (term == 0 || s.cloud.carried[carried].term <= term) {
 			delete(s.cloud.carried, carried)
 		}
 	})
 	return nil
+}
+
+// hasByHand reports whether an operator has added ip to the machine's interface. The caller has the lock.
+func (m *machine) hasByHand(ip netip.Addr) bool {
+	return m.cloud.carried[carriedAddress{m, ip}].isManual
+}
+
+// addByHand adds ips to the machine's interface as an operator does. The router follows at once.
+func (m *machine) addByHand(ips ...netip.Addr) {
+	for _, ip := range ips {
+		m.locked(func() { m.cloud.carried[carriedAddress{m, ip}] = carriedClaim{isManual: true} })
+		m.moveByHand(ip, m)
+	}
+}
+
+func (s segment) ListManual() (manual []netip.Addr) {
+	s.locked(func() {
+		for _, ip := range s.ips {
+			if s.hasByHand(ip) && s.public != noCarrier {
+				manual = append(manual, ip)
+			}
+		}
+	})
+	return manual
+}
+
+func (s segment) RemoveManual(ips ...netip.Addr) error {
+	s.locked(func() {
+		for _, ip := range ips {
+			if !s.isKilled() && s.hasByHand(ip) {
+				delete(s.cloud.carried, carriedAddress{s.machine, ip})
+			}
+		}
+	})
+	return nil
+}
+
+func (s segment) Announce(ips ...netip.Addr) {
+	for _, ip := range ips {
+		if s.checkLocked(func() bool { return s.carries(ip) && !s.hasByHand(ip) && !s.keeps(ip) }) {
+			s.moveByHand(ip, s.machine) // The router follows, and no claim was made.
+		}
+	}
 }

@@ -54,6 +54,7 @@ func Start(m host.Machine) (host.Daemon, error) {
 	if m.Guard != nil {
 		setGuard(&cfg, m.Guard)
 	}
+	setManual(&cfg, m)
 	cfg.Compare = func(ctx context.Context, ip, _ netip.Addr, _ []uint16) placement.Round {
 		return convert[placement.Round](m.Compare(ctx, ip))
 	}
