@@ -33,7 +33,9 @@ func TestVerdictWhileTheCloudDoesNotConfirm(t *testing.T) {
 			s.Addresses = append(s.Addresses, view.Address{IP: netip.MustParseAddr("203.0.113.11"), Holder: "lb1"})
 		}
 		if tc.failing > 0 {
-			s.Members[tc.failing-1].Report.Service = &fsm.Service{Dead: true}
+			m := &s.Members[tc.failing-1]
+			m.State, m.Reason = view.StateFault, "HAProxy is not running"
+			m.Report.Checks = []fsm.Check{{Known: true, Fault: true, Cause: fsm.CauseGone, Output: "no process"}}
 		}
 		for i := range s.Addresses {
 			s.Addresses[i].SeenOn = tc.seenOn

@@ -62,6 +62,24 @@ func (n *ownNetwork) playMigration() {
 	})
 }
 
+// TestMigrationOnOwnNetworkWithALeftover ends keepalived so that it leaves its addresses behind, as it does with
+// --dont-release-vrrp.
+func TestMigrationOnOwnNetworkWithALeftover(t *testing.T) {
+	n := prepareOwnNetwork(t, "10.114.0.100/20", "fd00::100/64")
+	lb1, lb2 := n.machines[0], n.machines[1]
+	n.setUp()
+	n.wantNoFailure("the hand-over", func() {
+		lb2.run("systemctl disable --now keepalived")
+		lb1.run("buoy resume")
+		lb1.awaitOutput("buoy has claimed the address", "buoy history", "handed the address over")
+		lb1.run("systemctl kill --signal KILL keepalived; systemctl disable --now keepalived")
+		const count = "echo left: $(ip -oneline address show | grep -E '(0.100|::100)/' | grep -c 'valid_lft forever')"
+		lb1.awaitOutput("buoy has taken both addresses over", count, "left: 0")
+	})
+	lb1.killHAProxyForGood()
+	n.awaitCarriedOnlyBy(lb2)
+}
+
 // TestMigrationOnOwnNetworkWhileKeepalivedMoves lets keepalived fail over and back while buoy watches, and hands over on the backup.
 func TestMigrationOnOwnNetworkWhileKeepalivedMoves(t *testing.T) {
 	n := prepareOwnNetwork(t, "10.114.0.100/20")
