@@ -40,6 +40,11 @@ func (ip Address) isOnlyLastSeen() bool {
 	return ip.IsUnconfirmed && len(ip.SeenOn) != 1 && ip.Holder != "" && ip.State != AddressLost
 }
 
+// describeLastSeen returns that ip was last seen on its Holder.
+func (ip Address) describeLastSeen() string {
+	return fmt.Sprintf("%s was last seen on %s", ip.IP, ip.Holder)
+}
+
 // describeLastSeen returns where the addresses were last seen whose place nobody knows, or "" if there are none.
 func (s Status) describeLastSeen() string {
 	unknown := slices.DeleteFunc(slices.Clone(s.Addresses), func(ip Address) bool { return !ip.isOnlyLastSeen() })
@@ -52,7 +57,7 @@ func (s Status) describeLastSeen() string {
 	case 0:
 		return ""
 	case 1:
-		return s.DescribePlace(unknown[0])
+		return unknown[0].describeLastSeen()
 	}
 	return fmt.Sprintf("%d addresses were last seen on %s", len(unknown), joinNames(slices.Compact(holders), "and"))
 }

@@ -37,10 +37,8 @@ func (s Status) JudgeClients() (verdict, place string) {
 	if len(s.Problems) > 0 && s.Problems[0].mayHarmClients() {
 		isCertain := func(f Finding) bool { return f.mayHarmClients() && s.judgeProblem(f) != verdictUncertain }
 		worst := s.Problems[max(slices.IndexFunc(s.Problems, isCertain), 0)] // A doubt must not hide a known outage.
-		if i := slices.IndexFunc(s.Addresses, func(ip Address) bool { return ip.IP == worst.Address }); i >= 0 && worst.Code != Unheld {
-			place = ": " + s.DescribePlace(s.Addresses[i])
-		} else if lastSeen := s.describeLastSeen(); lastSeen != "" && !worst.Address.IsValid() {
-			place = ": " + lastSeen
+		if where := s.describePlaceOf(worst); where != "" {
+			place = ": " + where
 		}
 		return s.judgeProblem(worst), place
 	}
@@ -76,6 +74,20 @@ func (s Status) JudgeClients() (verdict, place string) {
 	}
 	slices.Sort(serving)
 	return verdict, " by " + joinNames(slices.Compact(serving), "and")
+}
+
+// describePlaceOf returns where the address is that problem concerns, or "" if the verdict is not to say that.
+func (s Status) describePlaceOf(problem Finding) string {
+	i := slices.IndexFunc(s.Addresses, func(ip Address) bool { return ip.IP == problem.Address })
+	switch {
+	case i < 0:
+		return s.describeLastSeen()
+	case problem.Code == Unheld:
+		return ""
+	case s.Addresses[i].isOnlyLastSeen():
+		return s.Addresses[i].describeLastSeen()
+	}
+	return s.DescribePlace(s.Addresses[i])
 }
 
 // mayHarmClients reports whether f says that clients are not served, or may not be.
