@@ -86,6 +86,8 @@ func newBrowser(t *testing.T) *browser {
 	// Its own sandbox does not work for root; /dev/shm is tiny in containers.
 	cmd := exec.Command(path, "--headless", "--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu", "--hide-scrollbars",
 		"--no-first-run", "--disable-extensions", "--disable-background-networking", "--no-proxy-server",
+		// With this, a hidden tab's timers slow to one a minute after about ten seconds, or at times after a minute.
+		"--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/1",
 		"--host-resolver-rules=MAP "+remoteHost+" 127.0.0.1", "--user-data-dir="+dir, "--remote-debugging-pipe", "about:blank")
 	cmd.Env = append(os.Environ(), "HOME="+dir)
 	cmd.ExtraFiles = []*os.File{theirIn, theirOut} // 3 and 4

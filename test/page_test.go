@@ -74,9 +74,10 @@ func TestE2EStatusPage(t *testing.T) {
 
 	asked.KillDaemon()
 	live.awaitTrue("document.querySelector('[role=alert]').checkVisibility()")
-	// A last answer may still be on its way. So wait for the next attempt to connect, which clears the state.
-	live.eval("document.querySelector('main').dataset.state = 'before the attempt'")
-	live.awaitTrue("document.querySelector('main').dataset.state === ''")
+	// A last answer may still be on its way. So wait for the next request, which fails.
+	live.eval(`const send = fetch
+		window.fetch = (...request) => { window.hasAsked = true; return send(...request) }`)
+	live.awaitTrue("window.hasAsked")
 	// Only now does the page become that of another release. While the daemon runs, any news would make it load anew.
 	live.eval("document.documentElement.dataset.release = 'the one before'; window.old = true")
 	s.step("start the daemon again", stepTimeout, startDaemon("lb3"), "lb2")

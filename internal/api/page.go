@@ -14,7 +14,7 @@ import (
 )
 
 // The status page is one document that loads no other files. The server renders it completely; page.js only
-// fetches it again after a change.
+// fetches it again.
 var (
 	//go:embed page.html
 	pageHTML string
@@ -28,6 +28,7 @@ var (
 		"script":  func() template.HTML { return template.HTML("<script>" + pageJS + "</script>") },
 		"ago":     view.Ago,
 		"clock":   formatClock,
+		"icon":    formatIcon,
 		"verdict": view.HealthLabel,
 		"whole":   keepWordsWhole,
 		"millis":  view.FormatMillis,
@@ -35,9 +36,10 @@ var (
 		"age":     func(now, t time.Time) int { return int(max(now.Sub(t), 0).Seconds()) },
 	}).Parse(pageHTML))
 
-	// pagePolicy allows only the page's own style and script.
+	// pagePolicy allows only the page's own style and script, and the worker that the script starts.
 	pagePolicy = "default-src 'none'; style-src " + formatPolicyHash(pageCSS) + "; script-src " + formatPolicyHash(pageJS) +
-		"; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+		"; worker-src blob:; connect-src 'self'; img-src data:" +
+		"; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 )
 
 var hyphenated = regexp.MustCompile(`\S+-\S+`)
@@ -54,18 +56,30 @@ func formatPolicyHash(source string) string {
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-// servePage serves GET /, the status page.
+// servePage serves GET /, the status page. An open page names the state that it shows in If-None-Match, and gets only
+// the time while that state lasts.
 func (c *statusCache) servePage(w http.ResponseWriter, r *http.Request) {
+	if !c.viewer.Alive() { // The status would be that of the loop's last step.
+		writeText(w, false, "", loopHangs)
+		return
+	}
+	current := page{c.currentSnapshot(r.Context())}
+	h, tag := w.Header(), `W/"`+current.ID+`"` // The tag is weak, because the times on the page change without it.
+	h.Set("Cache-Control", "no-store")
+	h.Set("ETag", tag)
+	h.Set("Buoy-Time", current.FormatTime())
+	if r.Header.Get("If-None-Match") == tag {
+		w.WriteHeader(http.StatusNotModified)
+		return
+	}
 	var body bytes.Buffer
-	if err := pageTemplate.Execute(&body, page{c.currentSnapshot(r.Context())}); err != nil {
+	if err := pageTemplate.Execute(&body, current); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Security-Policy", pagePolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
-	h.Set("Cache-Control", "no-store")
 	_, _ = w.Write(body.Bytes())
 }

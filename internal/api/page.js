@@ -1,24 +1,38 @@
 'use strict';
-// The server renders the page. This script fetches it again when /events sends another state than the one
-// shown, and updates the ages in between.
+// The server renders the page. This script keeps asking whether it has changed, and turns the page grey while there
+// is no answer. Each request is short, because all tabs share the browser's six connections to the daemon.
 {
-  const timeout = 15e3; // three times the server's aliveInterval
-  const find = (selector) => document.querySelector(selector);
-  let events, retry, lastEvent, refreshed = Date.now(), refreshing = Promise.resolve();
+  // All times are in milliseconds.
+  const tickInterval = 250;
+  const pause = 500; // between an answer and the next request
+  const maxSilence = 4e3; // A daemon that waits for frozen members may need 2.5 s for an answer.
+  const requestTimeout = 5e3;
+  const maxRenderingAge = 10e3; // The timeline and the length of an outage change without any news.
+  const reloadTimeout = 15e3;
 
-  const showAlive = () => {
-    lastEvent = Date.now();
-    find('#lost').hidden = true;
+  const find = (selector) => document.querySelector(selector);
+
+  // startStopwatch returns a function that tells how much time has passed. It reads both clocks, because the monotonic
+  // clock may stand still while a laptop sleeps, and the wall clock may be set back.
+  const startStopwatch = () => {
+    const [wall, monotonic] = [Date.now(), performance.now()];
+    return () => Math.max(Date.now() - wall, performance.now() - monotonic);
+  };
+  let sinceAnswer = startStopwatch(), sinceRendering = sinceAnswer, sinceAttempt = sinceAnswer, sinceReload = null;
+  let request = null; // the AbortController of the request that is in progress
+
+  const showTitle = (title) => {
+    if (document.title !== title) find('#news').textContent = document.title = title;
   };
 
   const showLost = () => {
-    events.close();
-    find('#lost b').textContent = new Date(lastEvent).toLocaleTimeString();
-    find('#lost').hidden = false;
-    document.title = find('#lost').textContent;
-    find('main').dataset.state = ''; // refresh at the next event in any case
-    clearTimeout(retry);
-    retry = setTimeout(listen, 2e3);
+    const notice = find('#lost'), icon = find('link[rel=icon]');
+    if (!notice.hidden) return;
+    notice.hidden = false;
+    document.title = notice.textContent;
+    icon.href = icon.dataset.lost;
+    find('.headline').className = 'headline idle';
+    Object.assign(find('.verdict'), { className: 'verdict mark idle', textContent: 'unknown' });
   };
 
   // The reader sets these attributes, by opening a fold or copying a command. The server knows nothing of them.
@@ -72,43 +86,73 @@
     button.feedbackTimer = setTimeout(() => delete button.dataset.feedback, 3e3);
   };
 
-  const refresh = async () => {
-    const answer = await fetch(location.href, { signal: AbortSignal.timeout(timeout) });
-    const page = new DOMParser().parseFromString(await answer.text(), 'text/html');
+  const showPage = (page) => {
     // The present style and script may not match the page of another release.
-    if (page.documentElement.dataset.release !== document.documentElement.dataset.release) return location.reload();
-    updateNode(find('main'), page.querySelector('main'));
-    find('link[rel=icon]').href = page.querySelector('link[rel=icon]').href;
-    refreshed = Date.now();
-    if (document.title !== page.title) find('#news').textContent = document.title = page.title;
+    if (page.documentElement.dataset.release !== document.documentElement.dataset.release) {
+      sinceReload = startStopwatch();
+      showLost();
+      location.reload();
+      return;
+    }
+    for (const part of ['header', '#lost', 'main', 'footer', 'link[rel=icon]']) {
+      updateNode(find(part), page.querySelector(part));
+    }
+    showTitle(page.title);
+    sinceRendering = startStopwatch();
   };
 
-  const listen = () => {
-    events = new EventSource('events');
-    events.onerror = showLost;
-    events.addEventListener('alive', showAlive);
-    events.onmessage = (event) => {
-      showAlive();
-      if (event.lastEventId !== find('main').dataset.state) refreshing = refreshing.then(refresh).catch(showLost);
-    };
+  // refresh throws unless the daemon itself has answered in time. A proxy may send an error or a login page instead.
+  const refresh = async (signal) => {
+    const isCurrent = find('#lost').hidden && sinceRendering() < maxRenderingAge;
+    const headers = isCurrent ? { 'If-None-Match': `W/"${find('main').dataset.state}"` } : {};
+    const answer = await fetch(location.href, { cache: 'no-store', headers, signal });
+    const page = new DOMParser().parseFromString(await answer.text(), 'text/html');
+    if (sinceAttempt() > requestTimeout) throw new Error('the answer is from before a sleep');
+    if (answer.status === 304) {
+      if (find('#lost').hidden) find('#lost b').textContent = answer.headers.get('Buoy-Time');
+    } else if (answer.ok && 'release' in page.documentElement.dataset) {
+      showPage(page);
+    } else {
+      throw new Error('the answer is not a status page');
+    }
+    sinceAnswer = startStopwatch();
+  };
+
+  const startRequest = () => {
+    request = new AbortController();
+    sinceAttempt = startStopwatch();
+    refresh(request.signal).catch(showLost).finally(() => {
+      request = null;
+      sinceAttempt = startStopwatch();
+    });
   };
 
   const updateAges = () => {
     for (const age of document.querySelectorAll('[data-age]')) {
-      const s = Number(age.dataset.age) + Math.floor((Date.now() - refreshed) / 1e3);
+      const s = Number(age.dataset.age) + Math.floor(sinceRendering() / 1e3);
       const [hours, minutes] = [Math.floor(s / 3600), Math.floor(s / 60) % 60];
-      age.textContent = (hours ? hours + 'h' : '') + (s >= 60 ? minutes + 'm' : '') + (s % 60) + 's ago';
+      const text = (hours ? hours + 'h' : '') + (s >= 60 ? minutes + 'm' : '') + (s % 60) + 's ago';
+      if (age.textContent !== text) age.textContent = text;
     }
-    if (events.readyState === EventSource.OPEN && Date.now() - refreshed > 60e3) { // for the times without seconds
-      refreshed = Date.now();
-      refreshing = refreshing.then(refresh).catch(showLost);
-    }
-    if (events.readyState !== EventSource.CLOSED && Date.now() - lastEvent > timeout) showLost();
+  };
+
+  const tick = () => {
+    if (sinceAnswer() > maxSilence) showLost();
+    const isReloading = sinceReload && sinceReload() < reloadTimeout; // Another reload would cancel a slow one.
+    if (request && sinceAttempt() > requestTimeout) request.abort();
+    if (!request && !isReloading && sinceAttempt() >= pause) startRequest();
+    updateAges();
   };
 
   document.documentElement.classList.add('scripted'); // shows the buttons
   document.addEventListener('click', ({ target }) => target.matches('.command button') && copyCommand(target));
-  showAlive();
-  listen();
-  setInterval(updateAges, 1e3);
+  // No script runs in a page that the browser has frozen, or keeps for its back button.
+  document.addEventListener('freeze', showLost);
+  window.addEventListener('pagehide', showLost);
+
+  // A browser slows the timers of a hidden tab to one a minute, but not those of a worker.
+  const source = new Blob([`setInterval(() => postMessage(0), ${tickInterval})`], { type: 'text/javascript' });
+  const clock = new Worker(URL.createObjectURL(source));
+  clock.onmessage = tick;
+  clock.onerror = () => setInterval(tick, tickInterval); // A proxy may add a policy that forbids the worker.
 }

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"html/template"
+	"net/url"
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -16,6 +18,27 @@ func (p page) Title() string {
 		return p.Verdict()
 	}
 	return p.Headline()
+}
+
+// FormatTime returns the time of the status, with the name of the time zone that the whole page uses.
+func (p page) FormatTime() string { return formatClock(p.Time) + p.Time.Local().Format(" MST") }
+
+// formatIcon returns the tab's icon for health as a URL. An unknown health gets a grey icon.
+func formatIcon(health view.Health) template.URL {
+	const circle, triangle = "M8 0a8 8 0 100 16A8 8 0 008 0", "M8 0l8 15H0z"
+	colour, outline, sign := "767676", circle, "M4 8h8"
+	switch health {
+	case view.HealthOK:
+		colour, sign = "1b7f4b", "M4 8l3 3 5-6"
+	case view.HealthWarning:
+		colour, outline, sign = "b07800", triangle, "M8 5v5m0 1v2"
+	case view.HealthDegraded:
+		colour, outline, sign = "c62828", triangle, "M8 5v5m0 1v2"
+	}
+	svg := "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'>" +
+		"<path fill='#" + colour + "' d='" + outline + "'/>" +
+		"<path fill='none' stroke='white' stroke-width='2' d='" + sign + "'/></svg>"
+	return template.URL("data:image/svg+xml," + url.PathEscape(svg))
 }
 
 // Listed reports whether the page says where each address is, because the title does not, or findings follow the title.
