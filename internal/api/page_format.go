@@ -12,9 +12,18 @@ import (
 // page is the data of page.html.
 type page struct{ snapshot }
 
+// ShownHealth returns the health that colours the page. During an election the verdict may be in doubt before there is
+// any finding.
+func (p page) ShownHealth() view.Health {
+	if p.Health == view.HealthOK && !p.SaysServed() {
+		return view.HealthWarning
+	}
+	return p.Health
+}
+
 // Title returns the verdict if anything is wrong, and otherwise where the addresses are.
 func (p page) Title() string {
-	if len(p.Problems) > 0 {
+	if p.ShownHealth() != view.HealthOK {
 		return p.Verdict()
 	}
 	return p.Headline()
@@ -42,7 +51,7 @@ func formatIcon(health view.Health) template.URL {
 }
 
 // Listed reports whether the page says where each address is, because the title does not, or findings follow the title.
-func (p page) Listed() bool { return len(p.Addresses) > 1 || len(p.Problems) > 0 }
+func (p page) Listed() bool { return len(p.Addresses) > 1 || p.ShownHealth() != view.HealthOK }
 
 // Sorted returns the members, with the holders of addresses first.
 func (p page) Sorted() []view.Member {

@@ -27,6 +27,9 @@ var abilityMarks = map[placement.Ability]mark{
 // MemberMark returns the health of m. A holder is failing whenever its address is, even if all its checks pass.
 func (p page) MemberMark(m view.Member) mark {
 	holdsFailingAddress := slices.ContainsFunc(p.Addresses, func(ip view.Address) bool { return ip.Holder == m.ID && p.AddressMark(ip) == markFailing })
+	holdsDoubtfulAddress := slices.ContainsFunc(p.Addresses, func(ip view.Address) bool {
+		return ip.Holder == m.ID && p.isInDoubt(ip)
+	})
 	hasFinding := slices.ContainsFunc(p.Problems, func(f view.Finding) bool { return f.Member == m.ID })
 	lacksBackend := p.Backends != nil &&
 		slices.ContainsFunc(p.Backends.InUse, func(b placement.BackendInUse) bool { return b.Balancers[m.ID] == placement.AbilityCannot })
@@ -39,7 +42,7 @@ func (p page) MemberMark(m view.Member) mark {
 		return markFailing
 	case m.Drain != nil:
 		return mark{"idle", "maintenance"}
-	case hasFinding, lacksBackend:
+	case hasFinding, lacksBackend, holdsDoubtfulAddress:
 		return markWarning
 	}
 	return markHealthy
@@ -53,10 +56,22 @@ func (p page) AddressMark(ip view.Address) mark {
 	switch {
 	case slices.ContainsFunc(p.Problems, affectsClients):
 		return markFailing
+	case p.isInDoubt(ip):
+		return markWarning
 	case ip.State != view.AddressClaimed, slices.ContainsFunc(p.Problems, func(f view.Finding) bool { return f.Address == ip.IP }):
 		return markWarning
 	}
 	return markHealthy
+}
+
+// isInDoubt reports whether the verdict is a bad one, and may be about ip. It is about all addresses unless its
+// findings name others.
+func (p page) isInDoubt(ip view.Address) bool {
+	harmful := slices.DeleteFunc(slices.Clone(p.Problems), func(f view.Finding) bool {
+		return f.Health != view.HealthDegraded && !f.IsUncertain
+	})
+	mayConcernIP := func(f view.Finding) bool { return f.Address == ip.IP || !f.Address.IsValid() }
+	return !p.SaysServed() && (len(harmful) == 0 || slices.ContainsFunc(harmful, mayConcernIP))
 }
 
 // VotersMark returns whether there is a quorum, and whether it would survive another failure. A pair has only one voter, and is

@@ -113,3 +113,26 @@ func TestPageIsRedWhereBroken(t *testing.T) {
 		}
 	}
 }
+
+// TestPageIsNotGreenInDoubt: the verdict can be in doubt without a finding, or with a mere warning.
+func TestPageIsNotGreenInDoubt(t *testing.T) {
+	for name, change := range map[string]func(*view.Status){
+		"the holder is lost during an election": func(s *view.Status) {
+			s.Raft.Leader, s.Raft.LastContactMS = "", new(int64(900))
+			s.Members[0].State, s.Members[0].ClientsFail = view.StateUnreachable, true
+		},
+		"a warning is uncertain": func(s *view.Status) {
+			doubt := view.NewFinding(view.Other, "something may harm the clients")
+			doubt.IsUncertain = true
+			s.Warn(doubt)
+		},
+	} {
+		s := viewtest.Faults(time.Now(), "hetzner")["healthy"]
+		change(&s)
+		markup := followersPage(t, s)
+		green := findOnPage(markup, `class="(headline|verdict mark|address mark|state) ok"`)
+		if heading := findOnPage(markup, `<h1>(.*)</h1>`); s.SaysServed() || green != "" || heading != s.Verdict() {
+			t.Errorf("%s: the verdict is %q, the heading %q, and these are green: %s", name, s.Verdict(), heading, green)
+		}
+	}
+}
