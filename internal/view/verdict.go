@@ -53,7 +53,7 @@ func (s Status) JudgeClients() (verdict, place string) {
 		case !s.Holds(m):
 			continue
 		case m.Bridge != nil:
-			m.ID = m.Bridge.Target
+			m.ID = cmp.Or(m.Bridge.Target, m.ID)
 		case slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == Bridged && f.Member == m.ID }):
 			m.ID = "the bridge" // Its target is not known yet.
 		case m.ClientsFail: // During an election there is no finding yet.
