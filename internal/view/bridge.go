@@ -20,6 +20,17 @@ func (s Status) isBridged(m Member) bool {
 	return m.Bridge != nil || (m.Report.Bridged && s.Leads() && s.Holds(m) && m.State != StateUnreachable)
 }
 
+// describeBridge returns who serves the clients of m, which isBridged.
+func (m Member) describeBridge() string {
+	switch {
+	case m.Bridge == nil:
+		return "The bridge relays its clients to another balancer"
+	case m.Bridge.Target == "":
+		return "The bridge finds that it serves again, and the checks have yet to confirm that"
+	}
+	return "The bridge relays its clients to " + m.Bridge.Target
+}
+
 // bridgeFindings returns a warning for each balancer to which a bridge cannot relay clients, once the bridge is in use. It
 // skips a balancer whose daemon has found the cause in haproxy.cfg, because that cause has its own warning. A fault from
 // before a reload of HAProxy does not count, nor does a closed port at which the balancer serves no clients.

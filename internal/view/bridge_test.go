@@ -2,9 +2,13 @@ package view_test
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/view/viewtest"
 )
 
 func TestRelayFaultEndsWithAReload(t *testing.T) {
@@ -36,5 +40,16 @@ func TestBridgeLinesCannotAddAPort(t *testing.T) {
 		if s.Complete(); len(s.Problems) != tc.warnings {
 			t.Errorf("%s: people read %s", name, printNotices(s))
 		}
+	}
+}
+
+// TestBridgeWithoutTarget: after all balancers have failed, the holder's is the first to serve again.
+func TestBridgeWithoutTarget(t *testing.T) {
+	s := viewtest.Faults(time.Now(), "hetzner")["bridged"]
+	s.Members[0].Bridge, s.Findings = &view.Bridge{}, nil
+	s.Complete()
+	summary := s.Summarize()
+	if s.Verdict() != "Clients are served by lb1" || !strings.Contains(summary, "serves again") {
+		t.Error(summary)
 	}
 }
