@@ -101,12 +101,27 @@ func TestPageMarksCommands(t *testing.T) {
 	s.Warn(view.NewFinding(view.FailedCheck, `a check prints "reboot"`).Advise("look at the file %s\nhalt", `"rm -rf /"`))
 	states["pinned"] = s
 
+	for name, drained := range map[string][]int{"a drained standby": {1}, "no standby is left": {1, 2}} {
+		s = viewtest.Faults(time.Now(), "hetzner")["healthy"]
+		for _, i := range drained {
+			s.Members[i].State, s.Members[i].Drain = view.StateDrained, &view.Drain{}
+		}
+		if len(drained) > 1 {
+			s.Next = nil
+		}
+		s.Diagnose()
+		states[name] = s
+	}
+
 	const start = "sudo systemctl start buoy"
 	for name, want := range map[string][]string{
 		"standby stopped": {"sudo systemctl start haproxy"},
 		"no leader":       {start, "sudo systemctl stop buoy", "sudo -u buoy buoy --config /etc/buoy/buoy.yaml recover", start},
 		"no systemd":      {start, `buoy --config "my file" recover`},
 		"pinned":          {"sudo buoy transfer lb2"},
+
+		"a drained standby":  {"sudo buoy undrain lb2"},
+		"no standby is left": {"sudo buoy undrain"},
 	} {
 		if got := commandsOn(followersPage(t, states[name])); !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", name, got, want)
