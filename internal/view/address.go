@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -129,12 +130,25 @@ type Transition struct {
 	At time.Time  `json:"at"`
 	IP netip.Addr `json:"ip"`
 	// From is the previous holder: a member, an instance at the provider, or empty if there was none.
-	From     string `json:"from"`
-	To       string `json:"to"`
-	Reason   string `json:"reason"`
-	StagesMS Stages `json:"stages_ms"`
+	From string `json:"from"`
+	// IsFromInstance says that From is the provider's name for a machine that is not a member.
+	IsFromInstance bool   `json:"from_instance,omitempty"`
+	To             string `json:"to"`
+	Reason         string `json:"reason"`
+	StagesMS       Stages `json:"stages_ms"`
 	// Cause is the Reason with the output of the failed check, if that adds anything. GET /history leaves it out.
 	Cause string `json:"cause,omitempty"`
+}
+
+// DescribeFrom returns the previous holder for people, or "" if there was none.
+func (t Transition) DescribeFrom() string {
+	switch {
+	case !t.IsFromInstance:
+		return t.From
+	case isMAC(t.From):
+		return "MAC address " + t.From
+	}
+	return "instance " + t.From
 }
 
 // Explain returns why the address has moved, for people. A stored move may have a Cause that does not include the
@@ -166,10 +180,19 @@ func (ms Stages) String() string {
 	return text + fmt.Sprintf("claim %s, confirm %s, total %s", FormatMillis(ms.Claim), FormatMillis(ms.Confirm), FormatMillis(ms.Total))
 }
 
+// isFromInstance reports whether move has taken the address from a machine that has no name in the cluster.
+func (s Status) isFromInstance(move fsm.Transition) bool {
+	_, isMember := s.Member(move.From)
+	hasHeld := slices.ContainsFunc(s.History, func(other fsm.Transition) bool { return other.To == move.From })
+	isNamed := isMember || hasHeld || move.FromHasLeft || move.FormerMember != ""
+	return move.From != "" && !isNamed && move.Code != fsm.MoveOther // The handover from keepalived has that code.
+}
+
 // newTransition returns t as people and scripts see it.
-func newTransition(t fsm.Transition) Transition {
+func (s Status) newTransition(t fsm.Transition) Transition {
 	return Transition{
 		At: t.At.UTC(), IP: t.IP, From: cmp.Or(t.FormerMember, t.From), To: t.To, Reason: t.Reason, Cause: t.Cause,
+		IsFromInstance: s.isFromInstance(t),
 		StagesMS: Stages{
 			Detect:  RoundToMillis(t.Stages.Detect),
 			Elect:   RoundToMillis(t.Stages.Elect),
@@ -194,7 +217,7 @@ func (s Status) Moves() []Transition {
 func (s Status) MovesWithCauses() []Transition {
 	moves := make([]Transition, 0, len(s.History))
 	for _, t := range s.History {
-		moves = append(moves, newTransition(t))
+		moves = append(moves, s.newTransition(t))
 	}
 	return moves
 }
