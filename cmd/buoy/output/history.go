@@ -17,7 +17,7 @@ func printHistory(w io.Writer, p palette, moves []view.Transition) {
 	t := table{{"WHEN", "ADDRESS", "FROM", "TO", "TOTAL", "DETECT", "ELECT", "BRIDGE", "CLAIM", "CONFIRM", "REASON"}}
 	for _, m := range moves {
 		ms := m.StagesMS
-		row := []string{m.At.Local().Format(time.DateTime), m.IP.String(), cmp.Or(m.From, "-"), m.To}
+		row := []string{m.At.Local().Format(time.DateTime), m.IP.String(), cmp.Or(m.DescribeFrom(), "-"), m.To}
 		for _, stage := range []float64{ms.Total, ms.Detect, ms.Elect, ms.Bridge, ms.Claim, ms.Confirm} {
 			row = append(row, view.FormatMillis(stage))
 		}
@@ -37,7 +37,7 @@ func Events(w io.Writer, events []view.Event) {
 	for _, e := range events {
 		when := e.At.Local().Format(time.DateTime)
 		if m := e.Move; m != nil {
-			what := fmt.Sprintf("%s from %s to %s: %s", m.IP, cmp.Or(m.From, "nobody"), m.To, m.Explain())
+			what := fmt.Sprintf("%s from %s to %s: %s", m.IP, cmp.Or(m.DescribeFrom(), "nobody"), m.To, m.Explain())
 			t = append(t, []string{when, "move", view.FormatMillis(m.StagesMS.Total), what})
 		} else {
 			t = append(t, []string{when, "fault", e.Fault.FormatLength(), e.Fault.Explain()})
