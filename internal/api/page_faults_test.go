@@ -146,3 +146,15 @@ func TestPageOfAHealthyPair(t *testing.T) {
 		}
 	}
 }
+
+// TestHolderWithoutQuorumIsNoBackup: only on an own network has a holder without a leader lost its address.
+func TestHolderWithoutQuorumIsNoBackup(t *testing.T) {
+	for provider, want := range map[string]string{"hetzner": "holder, no leader", "layer2": "BACKUP"} {
+		s := viewtest.Faults(time.Now(), provider)["no leader"]
+		s.Members[0].State = view.StateBackup
+		got := findOnPage(followersPage(t, s), `(?s)<tr data-key="lb1">.*?class="state[^>]*>([^<]+)`)
+		if got != want {
+			t.Errorf("%s: %q, want %q", provider, got, want)
+		}
+	}
+}
