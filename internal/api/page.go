@@ -28,6 +28,7 @@ var (
 		"script":  func() template.HTML { return template.HTML("<script>" + pageJS + "</script>") },
 		"ago":     view.Ago,
 		"clock":   formatClock,
+		"count":   view.FormatCount,
 		"icon":    formatIcon,
 		"verdict": view.HealthLabel,
 		"whole":   keepWordsWhole,

@@ -18,7 +18,7 @@ const (
 	// maxTicks is how many labels fit below the time line. lastTick, in percent, leaves room for the label "now".
 	maxTicks = 7
 	lastTick = 90
-	// maxEvents is how many faults and moves the page lists below the time line.
+	// maxEvents is how many of the newest faults and moves the page lists below the time line.
 	maxEvents = 10
 )
 
@@ -82,11 +82,24 @@ func (p page) listFormerMembers() (former []view.Member) {
 	return former
 }
 
-// Events returns the last faults and moves, the newest first.
-func (p page) Events() []view.Event {
-	events := p.history.ForPeople(p.Time).Events(time.Time{})
-	slices.Reverse(events)
-	return events[:min(len(events), maxEvents)]
+// eventList is the list of faults and moves, the newest first.
+type eventList struct {
+	Shown   []view.Event
+	Omitted int
+}
+
+// Events returns the newest faults and moves, and each older fault that lasts or has affected clients.
+func (p page) Events() (list eventList) {
+	for _, event := range slices.Backward(p.history.ForPeople(p.Time).Events(time.Time{})) {
+		fault := event.Fault
+		staysListed := fault != nil && (fault.Until == nil || len(fault.Outages) > 0)
+		if len(list.Shown) < maxEvents || staysListed {
+			list.Shown = append(list.Shown, event)
+		} else {
+			list.Omitted++
+		}
+	}
+	return list
 }
 
 // listFirstHolders returns who had each address before the first of the moves, as if it had moved there at the given time.

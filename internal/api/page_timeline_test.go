@@ -149,13 +149,28 @@ func TestPageListsFaultsAndMoves(t *testing.T) {
 	if got, want := findOnPage(list, `<dt>(\w+)</dt><dd>([^<]+)`), "detect 210ms, elect 13ms, claim 3.7ms, confirm 1.02s"; got != want {
 		t.Errorf("the fold has %q, want %q", got, want)
 	}
-
-	for i := range time.Duration(20) {
-		node.faults = append(node.faults, view.Fault{At: minutesAgo(4).Add(i * time.Second), Fact: fmt.Sprintf("fault %d", i)})
+	if strings.Contains(body, "leaves out") {
+		t.Error("a complete list says that it is not")
 	}
-	body, _ = pageOf(t, node)
-	if got, want := findOnPage(body, `<p>fault (\d+)`), "19, 18, 17, 16, 15, 14, 13, 12, 11, 10"; got != want {
+}
+
+// TestLongListKeepsOutages: newer events push no outage or lasting fault off the list, which counts the rest.
+func TestLongListKeepsOutages(t *testing.T) {
+	outage := view.Span{At: minutesAgo(90), Until: minutesAgo(80)}
+	node := newPastNode(
+		view.Fault{At: outage.At, Until: &outage.Until, Outages: []view.Span{outage}, Fact: "fault 100"},
+		view.Fault{At: minutesAgo(70), Fact: "fault 200"},
+	)
+	for i := range time.Duration(20) {
+		at := minutesAgo(4).Add(i * time.Second)
+		node.faults = append(node.faults, view.Fault{At: at, Until: &at, Fact: fmt.Sprintf("fault %d", i)})
+	}
+	body, _ := pageOf(t, node)
+	if got, want := findOnPage(body, `<p>fault (\d+)`), "19, 18, 17, 16, 15, 14, 13, 12, 11, 10, 200, 100"; got != want {
 		t.Errorf("a long list has the faults %s, want %s", got, want)
+	}
+	if got := findOnPage(body, `leaves out (\d+)`); got != "11" {
+		t.Errorf("the page counts %q events that it leaves out, want ten faults and a move", got)
 	}
 }
 
