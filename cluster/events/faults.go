@@ -20,6 +20,10 @@ type FaultRecord struct {
 	faults   []view.Fault   // the oldest first
 	inquired []view.Finding // what the last inquiry has found since the leader was lost
 	missing  []string       // the voters that have not answered that inquiry
+	// inquiries counts the inquiries since the leader was lost. leaderLostAt is this node's last contact with that
+	// leader. It is zero unless the last inquiry was the first, and has come soon after that contact.
+	inquiries    int
+	leaderLostAt time.Time
 }
 
 // NewFaultRecord returns a record that begins with these faults. All have ended, except those that `buoy recover` has continued.
@@ -47,16 +51,42 @@ func (r *FaultRecord) Inquire(ctx context.Context, status func(context.Context) 
 		case <-r.leaderless:
 		}
 		if s := status(ctx); s.Raft.Leader == "" {
-			r.mu.Lock()
-			r.inquired, r.missing = s.ListLeaderlessFaults(), s.NameVotersMissingForQuorum()
-			r.mu.Unlock()
+			r.storeInquiry(s, time.Now())
 		}
 		_ = clock.Sleep(ctx, inquiryInterval) // The loop ends with ctx.
 	}
 }
 
-// inquiryInterval spares the cloud's API.
-const inquiryInterval = 10 * time.Second
+const (
+	// inquiryInterval spares the cloud's API.
+	inquiryInterval = 10 * time.Second
+	// maxInquiryDelay is how late the first inquiry can come after the loss of the leader. After a longer silence this
+	// node itself has stood still, and the others may have had a leader meanwhile.
+	maxInquiryDelay = 2 * inquiryInterval
+)
+
+// storeInquiry stores what the status of this node, which has no leader, says about the other members.
+func (r *FaultRecord) storeInquiry(status view.Status, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.inquired, r.missing = status.ListLeaderlessFaults(), status.NameVotersMissingForQuorum()
+	r.inquiries++
+	r.leaderLostAt = time.Time{}
+	silence := status.Raft.LastContactMS
+	if r.inquiries == 1 && silence != nil && *silence <= maxInquiryDelay.Milliseconds() {
+		r.leaderLostAt = now.Add(-time.Duration(*silence) * time.Millisecond)
+	}
+}
+
+// newFault returns the fault that begins with finding. What the first inquiry finds has begun with the loss of the
+// leader, several seconds earlier. The caller has the lock.
+func (r *FaultRecord) newFault(finding view.Finding, self string, now time.Time) view.Fault {
+	fault := view.NewFault(finding, self, now)
+	if finding.Code == view.NoLeader && !r.leaderLostAt.IsZero() {
+		fault.At, fault.NoticedAt = r.leaderLostAt.UTC(), new(now.UTC())
+	}
+	return fault
+}
 
 // update begins each of the current faults that is new, and ends the faults that are not among them. isInSight reports whether this
 // node can know that a fault is over. The caller has the lock.
@@ -104,7 +134,7 @@ func (c *Changes) recordFaults(s view.Status, leads bool) {
 	if c.leaderLost {
 		wakeup.Send(r.leaderless)
 	} else {
-		r.inquired, r.missing = nil, nil
+		r.inquired, r.missing, r.inquiries, r.leaderLostAt = nil, nil, 0, time.Time{}
 	}
 	c.logMissingVoters(r.missing)
 	known := s.ShownProblems()
@@ -118,7 +148,7 @@ func (c *Changes) recordFaults(s view.Status, leads bool) {
 	current := slices.DeleteFunc(slices.Clone(r.faults), func(f view.Fault) bool { return !outlastsRecovery(f, s) })
 	for _, f := range known {
 		if f.Topic != "" && !isJoining(s, f.Member) {
-			current = append(current, view.NewFault(f, s.Self, now))
+			current = append(current, r.newFault(f, s.Self, now))
 		}
 	}
 	r.update(current, func(f view.Fault) bool {

@@ -61,7 +61,8 @@ func (f *Fault) extend(record Fault, now time.Time) {
 // isSideEffectOf reports whether f only follows from cause: it begins during that fault, and does not outlast it by much.
 func (f Fault) isSideEffectOf(cause Fault, now time.Time) bool {
 	begin, end := cause.At, cause.End(now)
-	if f.Topic == TopicCloud { // A call to the API may fail before the probes do.
+	f.At = *cmp.Or(f.NoticedAt, &f.At) // The cause has been noticed late too.
+	if f.Topic == TopicCloud {         // A call to the API may fail before the probes do.
 		begin = begin.Add(-recoveryTime)
 	}
 	switch {

@@ -25,10 +25,28 @@ func TestIncidents(t *testing.T) {
 		f.Health = view.HealthDegraded
 		return f
 	}
+	datedBack := func(f view.Fault) view.Fault {
+		f.At, f.NoticedAt = f.At.Add(-5*time.Second), new(f.At)
+		return f
+	}
 	for name, tc := range map[string]struct {
 		records []view.Fault
 		want    string
 	}{
+		"the beginning of an outage is known": {
+			[]view.Fault{datedBack(red(record("lb3", "lb1", view.NoLeader, 5, 12)))},
+			"lb1 degraded 12s no_leader. Clients were probably not served",
+		},
+		"an isolated node has lost the leader before the leader has missed it": {
+			[]view.Fault{
+				record("lb1", "lb3", view.Unanswered, 2, 50), datedBack(red(record("lb3", "lb1", view.NoLeader, 5, 51))),
+			},
+			"lb3 warning 48s unanswered",
+		},
+		"the checks pass later than the clients are served": {
+			[]view.Fault{red(record("lb1", "lb1", view.Bridged, 0, 5)), record("lb1", "lb1", view.Bridged, 5, 8)},
+			"lb1 degraded at least 5s bridged. Clients were affected",
+		},
 		"two leaders in turn": {
 			[]view.Fault{record("lb1", "lb3", view.Unanswered, 0, 60), record("lb2", "lb3", view.Unanswered, 62, 120), record("lb2", "lb3", view.Unanswered, 200, 210)},
 			"lb3 warning 2m0s unanswered; lb3 warning 10s unanswered",
@@ -45,7 +63,10 @@ func TestIncidents(t *testing.T) {
 		"an isolated node has believed in an outage": {
 			[]view.Fault{record("lb1", "lb3", view.Unanswered, 0, 50), red(record("lb3", "lb1", view.NoLeader, 5, 51))}, "lb3 warning 50s unanswered",
 		},
-		"the site was down": {[]view.Fault{red(record("lb3", "lb1", view.NoLeader, 0, 50))}, "lb1 degraded 50s no_leader. Clients were probably not served"},
+		"the site was down": {
+			[]view.Fault{red(record("lb3", "lb1", view.NoLeader, 0, 50))},
+			"lb1 degraded at least 50s no_leader. Clients were probably not served",
+		},
 		"a lost link takes the API with it": {
 			[]view.Fault{record("lb2", "lb1", view.CannotWrite, 0, 55), record("lb2", "lb1", view.PubliclyUnreachable, 10, 50)}, "lb1 warning 40s publicly_unreachable",
 		},
@@ -92,7 +113,7 @@ func TestScriptsAlsoGetTheOutageAsAnEntry(t *testing.T) {
 			[]view.Fault{record(view.FailedCheck, 0, 0), record(view.HolderDown, 1, 2), record(view.HolderDown, 2, 0)},
 			"check degraded ongoing; unserved degraded ongoing",
 		},
-		"the incident is the outage": {[]view.Fault{record(view.HolderDown, 0, 9)}, "unserved degraded 9s"},
+		"the incident is the outage": {[]view.Fault{record(view.HolderDown, 0, 9)}, "unserved degraded at least 9s"},
 		"no client has noticed":      {[]view.Fault{record(view.FailedCheck, 0, 9)}, "check warning 9s"},
 	} {
 		forScripts := view.Timeline{Faults: view.MergeFaults(began.Add(time.Hour), tc.records)}.WithOutageEntries()

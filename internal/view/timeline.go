@@ -70,6 +70,9 @@ const (
 // incident, which MergeFaults has made of such records.
 type Fault struct {
 	At time.Time `json:"at"`
+	// NoticedAt is set if the fault is known to have begun at At, and was recorded only later. Otherwise At is when buoy
+	// has noticed the fault.
+	NoticedAt *time.Time `json:"noticed_at,omitempty"`
 	// Until is null while the fault lasts. AtLeast says that nobody saw its end, so that it may have lasted longer.
 	Until   *time.Time `json:"until"`
 	AtLeast bool       `json:"at_least,omitempty"`
@@ -124,8 +127,11 @@ func AddRecovery(faults []Fault, self string, lost []Member, lastEntry, now time
 			if f.Member != m.ID || f.Code != NoLeader {
 				continue
 			}
-			if f.AtLeast && f.End(now).After(lastEntry) { // It was recorded only when the election was overdue.
-				faults[i].At, faults[i].Until = f.At.Add(-slowElectionThreshold), nil
+			if f.AtLeast && f.End(now).After(lastEntry) {
+				faults[i].Until = nil
+				if f.NoticedAt == nil { // It was recorded only when the election was overdue.
+					faults[i].At = f.At.Add(-slowElectionThreshold)
+				}
 			}
 			break
 		}
@@ -139,25 +145,44 @@ func (f Fault) End(now time.Time) time.Time {
 	return f.At.Add(max(cmp.Or(f.Until, &now).Sub(f.At), 0))
 }
 
-// FormatLength returns how long f has lasted.
+// FormatLength returns how long f has lasted. Of an outage, it returns only for how long clients were affected, without
+// the time that the checks have needed afterwards. That is a minimum unless the outage's beginning is known.
 func (f Fault) FormatLength() string {
 	if f.Until == nil {
 		return "ongoing"
 	}
-	length := FormatMillis(RoundToMillis(f.End(*f.Until).Sub(f.At)))
-	if f.AtLeast {
-		return "at least " + length
+	if f.Health == HealthDegraded && len(f.Outages) > 0 {
+		return f.formatOutages()
 	}
-	return length
+	return formatDuration(f.End(*f.Until).Sub(f.At), f.AtLeast)
 }
 
-// Explain returns the cause of f, and what it has meant for the clients. An outage begins before buoy notices it.
+// formatOutages returns for how long f has affected clients. f must have an outage.
+func (f Fault) formatOutages() string {
+	isBeginningKnown := f.NoticedAt != nil && f.Outages[0].At.Equal(f.At)
+	return formatDuration(f.measureOutages(), f.AtLeast || !isBeginningKnown)
+}
+
+// formatDuration returns length for people, after "at least" if it is a minimum.
+func formatDuration(length time.Duration, isMinimum bool) string {
+	text := FormatMillis(RoundToMillis(length))
+	if isMinimum {
+		return "at least " + text
+	}
+	return text
+}
+
+// Explain returns the cause of f, and what it has meant for the clients.
 func (f Fault) Explain() string {
 	switch outage := f.measureOutages(); {
-	case outage > 0 && f.Code == NoLeader: // A node without a leader cannot be sure.
+	case outage > 0 && f.Code == NoLeader && f.Health == HealthDegraded: // A node without a leader cannot be sure.
 		return f.Fact + ". Clients were probably not served"
+	case outage > 0 && f.Code == NoLeader:
+		return f.Fact + ". Clients were probably not served for " + f.formatOutages()
+	case outage > 0 && f.Health == HealthDegraded && f.Until != nil: // FormatLength says for how long.
+		return f.Fact + ". Clients were affected"
 	case outage > 0:
-		return fmt.Sprintf("%s. Clients were affected for at least %s", f.Fact, FormatMillis(RoundToMillis(outage)))
+		return f.Fact + ". Clients were affected for " + f.formatOutages()
 	case f.Code == Bridged:
 		return f.Fact + ". The bridge relayed its clients"
 	}
