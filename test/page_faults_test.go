@@ -164,3 +164,38 @@ func TestE2EStatusPageKeepsDurationsOpen(t *testing.T) {
 	shown.Store(&later)
 	p.awaitTrue(folds + "'false,true'")
 }
+
+// TestE2EStatusPageAfterSleep: a page whose script could not run for a while is grey until it has news.
+func TestE2EStatusPageAfterSleep(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel() // It mostly waits.
+	_, server := servePage(t, viewtest.Faults(time.Now(), "hetzner")["healthy"])
+	page := newBrowser(t).open(server.URL, true)
+	page.eval(recordPages)
+	page.call("Page.setWebLifecycleState", map[string]any{"state": "frozen"}, nil)
+	page.call("Page.setWebLifecycleState", map[string]any{"state": "active"}, nil)
+	page.awaitTrue("shown.some((p) => p.icon === 'grey') && " + isServed)
+
+	// With the next answer, the clocks stop. From then on the test sets the time, and answers the requests.
+	page.eval(`{
+		const send = fetch
+		window.fetch = async (url) => {
+			if (window.wall) return new Promise((resolve) => window.answer = () => resolve(send(url)))
+			const last = await send(url), monotonic = performance.now()
+			window.wall = Date.now()
+			Date.now = () => wall
+			performance.now = () => monotonic
+			return { ok: last.ok, text: () => last.text().finally(() => window.hasStopped = true) }
+		}
+	}`)
+	page.awaitTrue("window.hasStopped")
+	page.eval("wall += 3000") // A daemon may be that slow.
+	page.awaitTrue("!!window.answer && " + isServed)
+	page.eval("wall += 1500")
+	page.awaitTrue(isGrey)
+
+	// An answer from before the sleep does not count. The next request shows that the page has dealt with it.
+	page.eval("window.shown = []; wall += 3600e3; answer(); window.answer = null")
+	page.awaitTrue("wall += 500, !!window.answer")
+	page.awaitTrue("shown.every((p) => p.icon === 'grey')")
+}
