@@ -141,6 +141,13 @@ func (m *Metrics) RegisterBridge(read func() *fsm.Bridge) {
 	}))
 }
 
+// RegisterVerdict adds the metric of whether clients are served. A scrape calls areClientsServed, which must therefore
+// neither wait nor ask the cloud. RegisterVerdict may be called once.
+func (m *Metrics) RegisterVerdict(areClientsServed func() bool) {
+	const help = "Whether the verdict of buoy status on this node says that clients are served, or seem to be."
+	m.registerer.MustRegister(collector(func(s metricWriter) { s.writeBool("clients_served", help, areClientsServed()) }))
+}
+
 // Handler serves GET /metrics, with the node's own view from v. It may be called once.
 func (m *Metrics) Handler(v Viewer) http.Handler {
 	m.registerer.MustRegister(collector(func(s metricWriter) { s.writeView(v.View()) }))

@@ -223,6 +223,20 @@ buoy_has_leader{cluster="web",node="lb2"} `+tc.leader+`
 	}
 }
 
+// TestClientsServedFollowsTheVerdict uses a follower whose own view stays green.
+func TestClientsServedFollowsTheVerdict(t *testing.T) {
+	follower := threeNodes()
+	follower.Self = "lb2"
+	for value, areServed := range map[string]bool{"0": false, "1": true} {
+		metrics := api.NewMetrics("web", "lb2")
+		metrics.RegisterVerdict(func() bool { return areServed })
+		shows(t, scrape(t, metrics, follower), `
+# HELP buoy_clients_served Whether the verdict of buoy status on this node says that clients are served, or seem to be.
+# TYPE buoy_clients_served gauge
+buoy_clients_served{cluster="web",node="lb2"} `+value+"\n", "clients_served")
+	}
+}
+
 // TestAddressHeld: an address counts as held if its holder can serve clients, whether the cloud answers or not.
 func TestAddressHeld(t *testing.T) {
 	for name, tc := range map[string]struct {

@@ -23,6 +23,7 @@ type Alerts struct {
 	mu           sync.Mutex
 	queue        *alertQueue
 	outage       outageWatch
+	verdict      lastVerdict
 	saidServedAt time.Time      // when this node last sent an end of another kind that says that clients are served
 	destinations []*destination // only Run changes them
 	// Run sets these. relay takes the alerts while there are no destinations.

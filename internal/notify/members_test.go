@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -41,7 +42,7 @@ type testMember struct {
 
 	lacksAlerts, lacksLink, isDenied, isPreviousRelease bool
 	looks                                               int // how often it has called WatchStatus
-	mailTakes                                           time.Duration
+	mailTakes, lookTakes                                time.Duration
 	ownView                                             func(*view.Status) // changes what this member sees; may be nil
 }
 
@@ -131,8 +132,12 @@ func (m *testMember) sendMessage(_ context.Context, mail message) (_ string, err
 
 func (m *testMember) Status(context.Context) view.Status { return m.View() }
 
-func (m *testMember) WatchStatus(context.Context) view.Status {
-	m.site.locked(func() { m.looks++ })
+func (m *testMember) WatchStatus(ctx context.Context) view.Status {
+	var takes time.Duration
+	m.site.locked(func() { m.looks, takes = m.looks+1, m.lookTakes })
+	if takes > 0 {
+		_ = clock.Sleep(ctx, takes) // A daemon that stops ends its look early.
+	}
 	return m.View()
 }
 

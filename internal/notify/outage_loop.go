@@ -23,15 +23,12 @@ type ownView struct {
 	causes int
 }
 
-// watchOutages looks at the verdict until ctx ends, and sends the alerts that follow it.
+// watchOutages looks at the verdict until ctx ends, and sends the alerts that follow it. A member without targets looks
+// too, for AreClientsServed.
 func (a *Alerts) watchOutages(ctx context.Context, id Identity, cluster Cluster) {
 	var restsUntil time.Time
 	var seen ownView
 	for clock.Sleep(ctx, lookInterval) == nil {
-		if !a.hasDestinations() { // The members that have targets watch.
-			a.withLock(func() { a.outage = outageWatch{} })
-			continue
-		}
 		now, own, before := time.Now(), cluster.View(), seen
 		seen = ownView{own.Raft.Term, own.Raft.Leader, len(own.ListOutageProblems())}
 		if seen == before && now.Before(restsUntil) {
@@ -42,9 +39,10 @@ func (a *Alerts) watchOutages(ctx context.Context, id Identity, cluster Cluster)
 			a.sendOutageAlert(id, now, status, askMembers(ctx, cluster, status))
 		}
 		restsUntil = time.Time{}
+		isCalm := len(status.ListOutageProblems()) == 0 && !status.Electing()
 		a.withLock(func() {
 			// After a change, the leader may need a moment to find out what it means.
-			if seen == before && len(a.outage.told) == 0 && a.outage.areClientsServed() && !status.Electing() {
+			if seen == before && len(a.outage.told) == 0 && isCalm {
 				restsUntil = now.Add(restInterval)
 			}
 		})
@@ -55,6 +53,11 @@ func (a *Alerts) watchOutages(ctx context.Context, id Identity, cluster Cluster)
 func (a *Alerts) recordLook(now time.Time, status view.Status) (mayBeDue bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.verdict.recordLook(now, status)
+	if len(a.destinations) == 0 { // The members that have targets send the alert.
+		a.outage = outageWatch{}
+		return false
+	}
 	if a.findDelivery(outageKey) != deliveryDone {
 		// That alert will be the last that people get, so this member has to follow it up, whatever the others send
 		// meanwhile.

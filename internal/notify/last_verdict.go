@@ -1,0 +1,35 @@
+package notify
+
+import (
+	"time"
+
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// verdictLifetime is how long a good verdict counts without a further look. A rest and a slow look take less than
+// 10 s together, so the verdict only expires if a look hangs.
+const verdictLifetime = 15 * time.Second
+
+// lastVerdict is what the last look has shown about the clients.
+type lastVerdict struct {
+	saysServed bool
+	lookedAt   time.Time
+}
+
+// recordLook records the verdict in status. The verdict of a node that cannot ask its leader does not count as good,
+// because that node's own view may be wrong for any time.
+func (v *lastVerdict) recordLook(now time.Time, status view.Status) {
+	saysServed := status.SaysServed() && len(status.ListOutageProblems()) == 0
+	if status.Electing() { // The node knows less than before, so an election ends no outage.
+		saysServed = saysServed && v.saysServed
+	}
+	v.saysServed, v.lookedAt = saysServed, now
+}
+
+// AreClientsServed reports whether the last look at the verdict has shown that clients are served, or seem to be.
+// It asks nobody. It reports false before the first look, which Run takes after a second.
+func (a *Alerts) AreClientsServed() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.verdict.saysServed && time.Since(a.verdict.lookedAt) < verdictLifetime
+}
