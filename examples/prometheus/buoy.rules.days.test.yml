@@ -39,3 +39,20 @@ tests:
         eval_time: 1450m
         exp_samples:
           - {labels: 'ALERTS{alertname="BuoyVersionsDiffer",alertstate="firing",cluster="web",severity="warning"}', value: 1}
+
+  # web dies after an hour, and stays dead for longer than the rules look back.
+  - name: a cluster stays dead
+    interval: 5m
+    input_series:
+      - {series: 'up{instance="lb1"}', values: '1x11 0x600'}
+      - {series: 'buoy_clients_served{cluster="web",instance="lb1"}', values: '1x11 stale'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing",severity="critical"}
+        eval_time: 49h
+        exp_samples:
+          - labels: 'ALERTS{alertname="BuoyNoMemberAnswers",alertstate="firing",cluster="web",severity="critical"}'
+            value: 1
+      - expr: round(100 * avg_over_time(cluster:buoy_clients_served:max[30d]))
+        eval_time: 49h
+        exp_samples:
+          - {labels: '{cluster="web"}', value: 2}

@@ -70,7 +70,9 @@ tests:
           - exp_labels: {cluster: web, ip: 203.0.113.10, severity: warning}
             exp_annotations:
               summary: The holder of 203.0.113.10 in cluster web has not been verified for 20m 0s
-              description: Clients are served unless something else moves the address. "buoy status" shows the cloud's answer; correct the token or the route to the API.
+              description: >-
+                buoy may be unable to move the address, and does not notice if something else moves it. "buoy status"
+                shows the cloud's answer; correct the token or the route to the API.
               runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/errors.md#the-address-and-the-cloud
 
   # web has lost a member, lb4 was shut down cleanly, and shop has lost the health of all but one.

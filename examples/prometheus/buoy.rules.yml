@@ -1,8 +1,71 @@
 # Alerts for buoy; docs/metrics.md explains the metrics. critical: clients are not served, or will not
-# be after the next fault. warning: clients are served; check within a day.
+# be after the next fault. warning: not an outage in itself; check within a day.
 groups:
   - name: buoy
     rules:
+      # The alerts on the verdict and the query for the availability need these four series, in this order.
+
+      # The verdict of each member that answers. After a restart, Prometheus would use the last value of a dead member
+      # for five more minutes. A node without a role is in no cluster.
+      - record: instance:buoy_clients_served:answering
+        expr: >-
+          max by (cluster, job, instance) (buoy_clients_served)
+          unless on (job, instance) up == 0
+          unless on (job, instance) buoy_info{role=""}
+
+      # When each target last gave a verdict, and for which cluster: "up" has no label cluster. The series repeats its
+      # own last value while the target is down, and ends when the target is removed. It survives a day without
+      # Prometheus. If a target has been in several clusters, the last one counts.
+      - record: instance:buoy_clients_served:timestamp
+        expr: >-
+          timestamp(instance:buoy_clients_served:answering)
+          or on (job, instance) (
+            topk by (job, instance) (1, last_over_time(instance:buoy_clients_served:timestamp[1d]))
+            and on (job, instance) up == 0
+          )
+
+      # 1 for each cluster of which no member answers. Members of a release without the verdict count as answering.
+      - record: cluster:buoy_clients_served:absent
+        expr: >-
+          group by (cluster) (instance:buoy_clients_served:timestamp)
+          unless on (cluster) instance:buoy_clients_served:answering
+          unless on (cluster) (buoy_info{role!=""} unless on (job, instance) up == 0)
+
+      # 1 if a member says that clients are served, and 0 if none does or none answers. During an upgrade, a leader
+      # without the verdict counts too if it has no problem, because the only upgraded member may be cut off.
+      - record: cluster:buoy_clients_served:max
+        expr: >-
+          group by (cluster) (
+            buoy_problems == 0
+            unless on (job, instance) (buoy_clients_served or up == 0)
+            and on (cluster) instance:buoy_clients_served:timestamp
+          )
+          or max by (cluster) (instance:buoy_clients_served:answering)
+          or 0 * cluster:buoy_clients_served:absent
+
+      # With the intervals of prometheus.yml, this takes two scrapes in a row. A short failover does not fire it.
+      - alert: BuoyClientsNotServed
+        expr: cluster:buoy_clients_served:max == 0 unless on (cluster) cluster:buoy_clients_served:absent
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients of cluster {{ $labels.cluster }} are not served, or may not be"
+          description: >-
+            No member that answers says that they are served. "buoy status" on any member says why, and what to do.
+          runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-address-does-not-answer
+
+      - alert: BuoyNoMemberAnswers
+        expr: cluster:buoy_clients_served:absent
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member of cluster {{ $labels.cluster }} answers Prometheus"
+          description: >-
+            The site may be down, and buoy may be unable to send an alert. Try the floating IP. Then look at the
+            machines, at "systemctl status buoy" there, and at the network between them and Prometheus. If the cluster
+            is gone for good, remove its targets.
+          runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-address-does-not-answer
+
       - alert: BuoyAddressNotHeld
         expr: max by (cluster, ip) (buoy_address_held) == 0
         for: 1m
@@ -18,7 +81,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Cluster {{ $labels.cluster }} has no leader"
-          description: The floating IPs stay where they are, even on a node that dies. Bring back members until a majority of them is in contact. In a pair, bring back the member that has the vote.
+          description: >-
+            Nothing fails over. In a cloud, the floating IPs stay where they are, even on a machine that dies. With
+            layer2, no machine has them, unless keep_without_majority lets the holder keep them. BuoyClientsNotServed
+            fires too if clients are affected. Bring back members until a majority of them is in contact. In a pair,
+            bring back the member that has the vote.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-majority-is-lost
 
       # This alert covers whatever "buoy status" keeps warning about, such as an expired token or a pause. It may
@@ -38,7 +105,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The holder of {{ $labels.ip }} in cluster {{ $labels.cluster }} has not been verified for {{ $value | humanizeDuration }}"
-          description: Clients are served unless something else moves the address. "buoy status" shows the cloud's answer; correct the token or the route to the API.
+          description: >-
+            buoy may be unable to move the address, and does not notice if something else moves it. "buoy status" shows
+            the cloud's answer; correct the token or the route to the API.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/errors.md#the-address-and-the-cloud
 
       # One member, or two that are no pair, have no redundancy by design: remove this alert there. A healthy
@@ -52,7 +121,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Cluster {{ $labels.cluster }} will not survive the loss of one more member"
-          description: Clients are served. "buoy status" says which members are missing or unfit. Bring them back.
+          description: >-
+            Clients are served, unless BuoyClientsNotServed fires too. "buoy status" says which members are missing or
+            unfit. Bring them back.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-address-does-not-answer
 
       # With an IPv4 and an IPv6 address each failover counts twice.
@@ -64,7 +135,7 @@ groups:
           description: Each move cuts some connections. "buoy history" says why. Drain the member that keeps failing until it is repaired.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/moves.md#damping
 
-      # If clients do not reach the holder, BuoyAddressNotHeld fires too.
+      # If clients do not reach the holder, BuoyClientsNotServed fires too.
       - alert: BuoyMemberPubliclyUnreachable
         expr: max by (cluster, member) (buoy_member_publicly_reachable) == 0
         for: 5m
@@ -80,7 +151,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} of cluster {{ $labels.cluster }} does not answer its leader"
-          description: Clients are served, unless BuoyAddressNotHeld fires too. Look at the machine, the network between the members, and "systemctl status buoy" there.
+          description: >-
+            Clients are served, unless BuoyClientsNotServed fires too. Look at the machine, the network between the
+            members, and "systemctl status buoy" there.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-address-does-not-answer
 
       - alert: BuoyDaemonGone

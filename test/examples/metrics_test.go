@@ -26,6 +26,11 @@ const (
 	rulesFile   = "prometheus/buoy.rules.yml"
 )
 
+// ruleTests are the files with promtool's tests of the rules.
+var ruleTests = []string{
+	"prometheus/buoy.rules.test.yml", "prometheus/buoy.rules.days.test.yml", "prometheus/buoy.rules.verdict.test.yml",
+}
+
 var (
 	firstColumn = regexp.MustCompile(`(?m)^\| (.+?) \| `)
 	codeSpan    = regexp.MustCompile("`([^`]+)`")
@@ -62,6 +67,8 @@ var (
 	sampleLine  = regexp.MustCompile(`(?m)^(buoy_\w+)\{(.*)\} \S+$`)
 	sampleLabel = regexp.MustCompile(`(\w+)="([^"]*)"`)
 	metricName  = regexp.MustCompile(`\bbuoy_\w+`)
+	// recordedName matches the name of a series that a rule records.
+	recordedName = regexp.MustCompile(`\w+:buoy_\w+:\w+`)
 )
 
 // scraped is what the member called name shows.
@@ -69,6 +76,7 @@ func scraped(name string) string {
 	m := api.NewMetrics("web", name)
 	m.RegisterQuota(func() (left, limit int, known bool) { return 1, 2, true })
 	m.RegisterBridge(func() *fsm.Bridge { return &fsm.Bridge{} })
+	m.RegisterVerdict(func() bool { return true })
 	w := httptest.NewRecorder()
 	m.Handler(scrapee{name: name}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	return w.Body.String()
@@ -180,7 +188,10 @@ func textOf(t *testing.T, path string) string {
 // TestAlertsAreTested: each alert fires in a test, and leads to a page that exists.
 func TestAlertsAreTested(t *testing.T) {
 	rules := textOf(t, rulesFile)
-	tests := textOf(t, "prometheus/buoy.rules.test.yml") + textOf(t, "prometheus/buoy.rules.days.test.yml")
+	var tests string
+	for _, file := range ruleTests {
+		tests += textOf(t, file)
+	}
 	alerts := regexp.MustCompile(`(?m)^ +- alert: (\w+)$`).FindAllStringSubmatch(rules, -1)
 	links := regexp.MustCompile(`(?m)runbook_url: https://github.com/buoy-lb/buoy/blob/main/(\S+?)(?:#(\S+))?$`).FindAllStringSubmatch(rules, -1)
 	if len(alerts) < 10 || len(links) != len(alerts) {
@@ -214,10 +225,15 @@ func TestDashboardAndAlertsUseOurMetrics(t *testing.T) {
 	all := exported(t)
 	selector := regexp.MustCompile(`\b(buoy_\w+)\{([^}]*)\}`)
 	texts := map[string]string{"dashboard": strings.Join(expressions(t), "\n"), metricsPage: strings.Join(promql(t), "\n")}
-	for _, file := range []string{rulesFile, "prometheus/buoy.rules.test.yml", "prometheus/buoy.rules.days.test.yml"} {
+	for _, file := range append([]string{rulesFile}, ruleTests...) {
 		texts[file] = textOf(t, file)
 	}
 	for where, text := range texts {
+		for _, series := range recordedName.FindAllString(text, -1) {
+			if !strings.Contains(texts[rulesFile], "- record: "+series+"\n") {
+				t.Errorf("%s: no rule records %s", where, series)
+			}
+		}
 		for _, series := range metricName.FindAllString(text, -1) {
 			if all[family(all, series)] == nil {
 				t.Errorf("%s: no daemon shows %s", where, series)
@@ -226,7 +242,7 @@ func TestDashboardAndAlertsUseOurMetrics(t *testing.T) {
 		for _, s := range selector.FindAllStringSubmatch(text, -1) {
 			for _, l := range regexp.MustCompile(`(\w+)(?:=|!=|=~|!~)"`).FindAllStringSubmatch(s[2], -1) {
 				m := all[family(all, s[1])]
-				if m != nil && l[1] != "cluster" && l[1] != "node" && !slices.Contains(m.labels, l[1]) {
+				if m != nil && !slices.Contains([]string{"cluster", "node", "instance"}, l[1]) && !slices.Contains(m.labels, l[1]) {
 					t.Errorf("%s: %s has no label %s", where, s[1], l[1])
 				}
 			}
@@ -282,7 +298,7 @@ func promtool(t *testing.T, args ...string) {
 func TestPrometheusTakesTheAlerts(t *testing.T) {
 	testutil.Slow(t)
 	promtool(t, "check", "config", "prometheus/prometheus.yml") // and the rules that it names
-	promtool(t, "test", "rules", "prometheus/buoy.rules.test.yml", "prometheus/buoy.rules.days.test.yml")
+	promtool(t, append([]string{"test", "rules"}, ruleTests...)...)
 }
 
 // TestPrometheusTakesTheDashboard has promtool read its expressions, as rules that record them.
