@@ -22,9 +22,10 @@ import (
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
-// prometheus is the address of a Prometheus that asks all machines once a second, and has the alert rules of examples/.
+// prometheus is the address of a Prometheus that has the alert rules of examples/.
 type prometheus string
 
+// startPrometheus starts a Prometheus that asks all machines once a second.
 func startPrometheus(t *testing.T, machines []*machine) prometheus {
 	t.Helper()
 	var targets []string
@@ -35,7 +36,7 @@ func startPrometheus(t *testing.T, machines []*machine) prometheus {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, address := t.TempDir(), testutil.FreePort(t).String()
+	dir := t.TempDir()
 	config := fmt.Sprintf(`global: {scrape_interval: 1s, evaluation_interval: 1s}
 rule_files: [%q]
 scrape_configs: [{job_name: buoy, static_configs: [{targets: ["%s"]}]}]
@@ -43,19 +44,45 @@ scrape_configs: [{job_name: buoy, static_configs: [{targets: ["%s"]}]}]
 	if err := os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(context.Background(), "prometheus", "--log.level=warn", "--config.file=prometheus.yml",
-		"--storage.tsdb.path=data", "--web.listen-address="+address)
-	cmd.Dir, cmd.Stderr = dir, t.Output()
+	server, _ := runPrometheus(t, filepath.Join(dir, "prometheus.yml"), filepath.Join(dir, "data"))
+	return server
+}
+
+// runPrometheus starts a Prometheus, which runs until the test ends or kill is called.
+func runPrometheus(t *testing.T, configFile, dataDir string) (server prometheus, kill func()) {
+	t.Helper()
+	address := testutil.FreePort(t).String()
+	cmd := exec.CommandContext(context.Background(), "prometheus", "--log.level=warn", "--config.file="+configFile,
+		"--storage.tsdb.path="+dataDir, "--web.listen-address="+address)
+	cmd.Stderr = t.Output()
 	process, err := sandbox.StartProcess(cmd, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(process.Kill)
-	return prometheus(address)
+	return prometheus(address), process.Kill
 }
 
-// query returns the labels of the series that a query finds.
-func (p prometheus) query(ctx context.Context, query string) (found []map[string]string, err error) {
+// sample is one series in the answer to a query.
+type sample struct {
+	Metric map[string]string
+	Value  [2]json.Number // the time of the query, and the value
+}
+
+// queryValue returns the value of the only series that a query finds.
+func (p prometheus) queryValue(ctx context.Context, query string) (float64, error) {
+	found, err := p.query(ctx, query)
+	if err != nil {
+		return 0, err
+	}
+	if len(found) != 1 {
+		return 0, fmt.Errorf("%s: want one series, got %v", query, found)
+	}
+	return found[0].Value[1].Float64()
+}
+
+// query returns the series that a query finds.
+func (p prometheus) query(ctx context.Context, query string) ([]sample, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+string(p)+"/api/v1/query?query="+url.QueryEscape(query), nil)
 	if err != nil {
 		return nil, err
@@ -69,15 +96,10 @@ func (p prometheus) query(ctx context.Context, query string) (found []map[string
 		return nil, fmt.Errorf("%s: %s", query, resp.Status)
 	}
 	var answer struct {
-		Data struct {
-			Result []struct{ Metric map[string]string }
-		}
+		Data struct{ Result []sample }
 	}
 	err = json.NewDecoder(resp.Body).Decode(&answer)
-	for _, series := range answer.Data.Result {
-		found = append(found, series.Metric)
-	}
-	return found, err
+	return answer.Data.Result, err
 }
 
 // seesRest returns an error unless so many members answer Prometheus, and no rule is about to fire. Versions may differ: they do in
