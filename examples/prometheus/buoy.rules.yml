@@ -3,49 +3,47 @@
 groups:
   - name: buoy
     rules:
-      # The alerts on the verdict and the query for the availability need these four series, in this order.
-
-      # The verdict of each member that answers. After a restart, Prometheus would use the last value of a dead member
-      # for five more minutes. A node without a role is in no cluster.
-      - record: instance:buoy_clients_served:answering
-        expr: >-
-          max by (cluster, job, instance) (buoy_clients_served)
-          unless on (job, instance) up == 0
-          unless on (job, instance) buoy_info{role=""}
+      # The alerts on the verdict and the query for the availability need these three series, in this order.
+      #
+      # After a restart, Prometheus keeps using the last value of each series that has ended meanwhile, for five
+      # minutes. So the rules leave out targets with "up == 0", and record a 0 rather than nothing.
+      # A node without a role is in no cluster, and does not count.
 
       # When each target last gave a verdict, and for which cluster: "up" has no label cluster. The series repeats its
       # own last value while the target is down, and ends when the target is removed. It survives a day without
       # Prometheus. If a target has been in several clusters, the last one counts.
       - record: instance:buoy_clients_served:timestamp
         expr: >-
-          timestamp(instance:buoy_clients_served:answering)
+          max by (cluster, job, instance) (
+            timestamp(buoy_clients_served) unless on (job, instance) (up == 0 or buoy_info{role=""})
+          )
           or on (job, instance) (
             topk by (job, instance) (1, last_over_time(instance:buoy_clients_served:timestamp[1d]))
             and on (job, instance) up == 0
           )
 
-      # 1 for each cluster of which no member answers. Members of a release without the verdict count as answering.
-      - record: cluster:buoy_clients_served:absent
+      # 1 if a member of the cluster answers, even one of a release without the verdict, and 0 if none does.
+      - record: cluster:buoy_info:present
         expr: >-
-          group by (cluster) (instance:buoy_clients_served:timestamp)
-          unless on (cluster) instance:buoy_clients_served:answering
-          unless on (cluster) (buoy_info{role!=""} unless on (job, instance) up == 0)
+          group by (cluster) (
+            (buoy_clients_served or buoy_info) unless on (job, instance) (up == 0 or buoy_info{role=""})
+          )
+          or 0 * group by (cluster) (instance:buoy_clients_served:timestamp)
 
       # 1 if a member says that clients are served, and 0 if none does or none answers. During an upgrade, a leader
       # without the verdict counts too if it has no problem, because the only upgraded member may be cut off.
       - record: cluster:buoy_clients_served:max
         expr: >-
           group by (cluster) (
-            buoy_problems == 0
-            unless on (job, instance) (buoy_clients_served or up == 0)
+            (buoy_problems == 0 unless on (job, instance) (up == 0 or buoy_clients_served))
             and on (cluster) instance:buoy_clients_served:timestamp
           )
-          or max by (cluster) (instance:buoy_clients_served:answering)
-          or 0 * cluster:buoy_clients_served:absent
+          or max by (cluster) (buoy_clients_served unless on (job, instance) (up == 0 or buoy_info{role=""}))
+          or cluster:buoy_info:present == 0
 
       # With the intervals of prometheus.yml, this takes two scrapes in a row. A short failover does not fire it.
       - alert: BuoyClientsNotServed
-        expr: cluster:buoy_clients_served:max == 0 unless on (cluster) cluster:buoy_clients_served:absent
+        expr: cluster:buoy_clients_served:max == 0 unless on (cluster) cluster:buoy_info:present == 0
         for: 15s
         labels: {severity: critical}
         annotations:
@@ -55,7 +53,7 @@ groups:
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-address-does-not-answer
 
       - alert: BuoyNoMemberAnswers
-        expr: cluster:buoy_clients_served:absent
+        expr: cluster:buoy_info:present == 0
         for: 1m
         labels: {severity: critical}
         annotations:
