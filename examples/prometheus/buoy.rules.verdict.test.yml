@@ -19,7 +19,9 @@ tests:
       - {series: 'up{instance="shop1"}', values: '1x79'}
       - {series: 'buoy_clients_served{cluster="shop",instance="shop1"}', values: '1x79'}
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])', eval_time: 5m, exp_samples: []}
+      - expr: count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])
+        eval_time: 5m
+        exp_samples: []
       - expr: ALERTS{alertstate="firing",severity="critical"}
         eval_time: 5m15s
         exp_samples:
@@ -50,7 +52,9 @@ tests:
       - {series: 'up{instance="lb4"}', values: '_x50 0x9 1x19'}
       - {series: 'buoy_clients_served{cluster="web",instance="lb4"}', values: '_x60 0 1x18'}
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])', eval_time: 19m45s, exp_samples: []}
+      - expr: count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])
+        eval_time: 19m45s
+        exp_samples: []
 
   # web begins in minute 5, dies in minute 10, and returns in minute 25. Its series then end without a mark, as they
   # do if Prometheus restarts meanwhile.
@@ -65,7 +69,9 @@ tests:
       - {series: 'up{instance="shop1"}', values: '1x119'}
       - {series: 'buoy_clients_served{cluster="shop",instance="shop1"}', values: '1x119'}
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])', eval_time: 10m45s, exp_samples: []}
+      - expr: count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])
+        eval_time: 10m45s
+        exp_samples: []
       - expr: ALERTS{alertstate="firing",severity="critical"}
         eval_time: 11m
         exp_samples:
@@ -109,7 +115,9 @@ tests:
       - {series: 'buoy_clients_served{cluster="web",instance="lb1"}', values: '1x19 stale'}
       - {series: 'buoy_clients_served{cluster="shop",instance="lb1"}', values: '_x20 1x19 stale'}
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])', eval_time: 10m45s, exp_samples: []}
+      - expr: count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])
+        eval_time: 10m45s
+        exp_samples: []
       - expr: ALERTS{alertstate="firing",severity="critical"}
         eval_time: 14m
         exp_samples:
@@ -125,7 +133,9 @@ tests:
       - {series: 'buoy_info{cluster="web",instance="lb1"}', values: '1x19 stale'}
       - {series: 'buoy_info{cluster="web",instance="lb1",role="balancer"}', values: '_x20 1x19'}
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])', eval_time: 9m45s, exp_samples: []}
+      - expr: count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])
+        eval_time: 9m45s
+        exp_samples: []
       - expr: round(100 * avg_over_time(cluster:buoy_clients_served:max[30d]))
         eval_time: 9m45s
         exp_samples:
@@ -139,7 +149,9 @@ tests:
       - {series: 'buoy_info{cluster="web",instance="lb1",role="balancer"}', values: '1x19 stale'}
       - {series: 'buoy_problems{cluster="web",instance="lb1"}', values: '0x19 stale'}
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])', eval_time: 9m45s, exp_samples: []}
+      - expr: count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])
+        eval_time: 9m45s
+        exp_samples: []
       - expr: round(100 * avg_over_time(cluster:buoy_clients_served:max[30d]))
         eval_time: 9m45s
         exp_samples: []
@@ -155,7 +167,9 @@ tests:
       - {series: 'up{instance="lb2"}', values: '1x39 0x19 1x39'}
       - {series: 'buoy_clients_served{cluster="web",instance="lb2"}', values: '1x19 0x19 stale _x19 1x19 0x19'}
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])', eval_time: 20m, exp_samples: []}
+      - expr: count_over_time(ALERTS{alertstate="firing",severity="critical"}[1h])
+        eval_time: 20m
+        exp_samples: []
       - expr: round(100 * avg_over_time(cluster:buoy_clients_served:max[30d]))
         eval_time: 19m45s
         exp_samples:

@@ -145,7 +145,9 @@ func (m *Metrics) RegisterBridge(read func() *fsm.Bridge) {
 // neither wait nor ask the cloud. RegisterVerdict may be called once.
 func (m *Metrics) RegisterVerdict(areClientsServed func() bool) {
 	const help = "Whether the verdict of buoy status on this node says that clients are served, or seem to be."
-	m.registerer.MustRegister(collector(func(s metricWriter) { s.writeBool("clients_served", help, areClientsServed()) }))
+	m.registerer.MustRegister(collector(func(s metricWriter) {
+		s.writeBool("clients_served", help, areClientsServed())
+	}))
 }
 
 // Handler serves GET /metrics, with the node's own view from v. It may be called once.

@@ -242,7 +242,8 @@ func TestDashboardAndAlertsUseOurMetrics(t *testing.T) {
 		for _, s := range selector.FindAllStringSubmatch(text, -1) {
 			for _, l := range regexp.MustCompile(`(\w+)(?:=|!=|=~|!~)"`).FindAllStringSubmatch(s[2], -1) {
 				m := all[family(all, s[1])]
-				if m != nil && !slices.Contains([]string{"cluster", "node", "instance"}, l[1]) && !slices.Contains(m.labels, l[1]) {
+				isOfAllMetrics := l[1] == "cluster" || l[1] == "node" || l[1] == "instance"
+				if m != nil && !isOfAllMetrics && !slices.Contains(m.labels, l[1]) {
 					t.Errorf("%s: %s has no label %s", where, s[1], l[1])
 				}
 			}

@@ -83,7 +83,8 @@ func TestHistoryPrometheusDuringAnUpgrade(t *testing.T) {
 	upgraded, deb := s.machines[2], packPreviousRelease(t, "released.deb")
 	for _, m := range s.listAllBut(upgraded) {
 		m.copyToHome(deb)
-		m.runAndAwaitRestart("buoy", "apt install -y --allow-downgrades -o Dpkg::Options::=--force-confold ./released.deb")
+		m.runAndAwaitRestart("buoy",
+			"apt install -y --allow-downgrades -o Dpkg::Options::=--force-confold ./released.deb")
 		m.awaitOwnReturn()
 	}
 	upgraded.run("buoy drain")
