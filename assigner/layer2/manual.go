@@ -37,10 +37,7 @@ func (p *Provider) RemoveManual(ips ...netip.Addr) error {
 	if err != nil {
 		return err
 	}
-	for _, entry := range p.link.findManualEntries(attrs.Index, list) {
-		if !slices.Contains(ips, toNetipAddr(entry)) {
-			continue
-		}
+	for _, entry := range p.link.findManualEntries(attrs.Index, list, ips) {
 		if err := p.link.deleteEntry(entry); err != nil {
 			return err
 		}
@@ -79,19 +76,21 @@ func (p *Provider) ListAddable() []netip.Addr {
 
 // listManual returns the manual addresses in list of the interface with this index, in ascending order.
 func (l *link) listManual(index int, list []netlink.Addr) (ips []netip.Addr) {
-	for _, entry := range l.findManualEntries(index, list) {
+	for _, entry := range l.findManualEntries(index, list, l.ips) {
 		ips = append(ips, toNetipAddr(entry))
 	}
 	slices.SortFunc(ips, netip.Addr.Compare)
 	return slices.Compact(ips)
 }
 
-// findManualEntries returns the entries in list that are manual addresses of the interface with this index.
-func (l *link) findManualEntries(index int, list []netlink.Addr) (found []netlink.Addr) {
+// findManualEntries returns the entries in list for floatingIPs that are manual addresses of the interface with this
+// index.
+func (l *link) findManualEntries(index int, list []netlink.Addr, floatingIPs []netip.Addr) (found []netlink.Addr) {
 	var ips []netip.Addr
 	for i, entry := range list {
 		ip := toNetipAddr(entry)
-		if entry.LinkIndex == index && isForeign(entry) && slices.Contains(l.ips, ip) && !l.isFirstAddress(list, i) {
+		isWanted := entry.LinkIndex == index && isForeign(entry) && slices.Contains(floatingIPs, ip)
+		if isWanted && !l.isFirstAddress(list, i) {
 			found, ips = append(found, entry), append(ips, ip)
 		}
 	}
@@ -132,31 +131,32 @@ func (l *link) isOwnAddress(entry netlink.Addr) bool {
 	return isConfigured(entry) && !slices.Contains(l.ips, toNetipAddr(entry))
 }
 
-// findManualEntry returns the entry for ip if that is a manual address of the interface with this index, or nil.
-func (l *link) findManualEntry(index int, ip netip.Addr) *netlink.Addr {
+// isManual reports whether ip is a manual address of the interface with this index.
+func (l *link) isManual(index int, ip netip.Addr) bool {
 	list, _ := l.listAddresses() // After an error, none is found.
-	return findEntry(l.findManualEntries(index, list), index, ip)
+	return len(l.findManualEntries(index, list, []netip.Addr{ip})) > 0
 }
 
-// hasOnlyManualEntry reports whether ip is a manual address of the interface with this index, and buoy has no entry for
-// it there.
-func (l *link) hasOnlyManualEntry(index int, ip netip.Addr) bool {
-	list, _ := l.listAddresses() // After an error, none is found.
-	isClaimed := slices.ContainsFunc(list, func(entry netlink.Addr) bool {
-		return entry.LinkIndex == index && toNetipAddr(entry) == ip && !isForeign(entry)
-	})
-	return !isClaimed && slices.Contains(l.listManual(index, list), ip)
-}
-
-// prepareTakeover reports whether ip is a manual address of the interface with this index. A claim then overwrites the
-// entry, or adds its own beside an IPv4 entry with a shorter prefix, so the address is never missing. Only an IPv6
-// entry that has not passed duplicate address detection is removed first, because it would stay unusable.
-func (l *link) prepareTakeover(index int, ip netip.Addr) (isManual bool, err error) {
-	entry := l.findManualEntry(index, ip)
-	if entry != nil && entry.Flags&unix.IFA_F_TENTATIVE != 0 {
-		err = l.deleteEntry(*entry)
+// hasOnlyManualEntry reports whether ListManual has ip, and the interface with this index has that entry but none of
+// a claim.
+func (p *Provider) hasOnlyManualEntry(index int, ip netip.Addr) bool {
+	if !slices.Contains(p.ListManual(), ip) {
+		return false
 	}
-	return entry != nil, err
+	found, _ := p.link.findAddress(ip) // After an error, none is found.
+	isClaimed := func(entry netlink.Addr) bool { return entry.LinkIndex == index && !isForeign(entry) }
+	return findEntry(found, index, ip) != nil && !slices.ContainsFunc(found, isClaimed)
+}
+
+// prepareTakeover is called before the claim of a manual address. The claim overwrites the entry, or adds its own
+// beside an IPv4 entry with a shorter prefix, so the address is never missing. Only an IPv6 entry that has not passed
+// duplicate address detection is removed first, because it would stay unusable.
+func (l *link) prepareTakeover(index int, ip netip.Addr) error {
+	found, err := l.findAddress(ip)
+	if entry := findEntry(found, index, ip); entry != nil && entry.Flags&unix.IFA_F_TENTATIVE != 0 {
+		return l.deleteEntry(*entry)
+	}
+	return err
 }
 
 // describeManualHolding returns the answer of Holder if this machine has the address only because an operator has added it.

@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/proc"
 )
 
@@ -29,10 +31,7 @@ type Keepalived struct {
 // FindRunning returns each keepalived that runs, that of UsualUnit first. One in a container does not count, because it has other
 // files, nor does one that is known to be in another network namespace.
 func FindRunning(root string) (all []Keepalived) {
-	for _, p := range proc.AllBelow(root) {
-		if name := p.Name(); !isProgramName(name) || !p.Runs(name) || p.IsInContainer() || isInOtherNetwork(p) {
-			continue
-		}
+	for _, p := range listProcesses(root) {
 		argv := p.List("cmdline")
 		executable, _ := os.Readlink(string(p) + "/exe") // Only root can read these links.
 		folder, _ := os.Readlink(string(p) + "/cwd")
@@ -49,6 +48,25 @@ func FindRunning(root string) (all []Keepalived) {
 		}
 	}
 	return all
+}
+
+// listProcesses returns the processes of the keepaliveds that FindRunning finds.
+func listProcesses(root string) []proc.Process {
+	return slices.DeleteFunc(proc.AllBelow(root), func(p proc.Process) bool {
+		name := p.Name()
+		return !isProgramName(name) || !p.Runs(name) || p.IsInContainer() || isInOtherNetwork(p)
+	})
+}
+
+// findFirstStart returns when the oldest process of a keepalived began, or the present time if none runs.
+func findFirstStart(root string) time.Time {
+	const tick = 10 * time.Millisecond // the unit of /proc on every architecture that buoy supports
+	uptime := clock.Boottime()
+	first := uptime
+	for _, p := range listProcesses(root) {
+		first = min(first, time.Duration(p.Started()+1)*tick) // The kernel rounds down.
+	}
+	return time.Now().Add(first - uptime)
 }
 
 // isInOtherNetwork reports whether p is in another network namespace than this process. Only root can tell.

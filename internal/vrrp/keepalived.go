@@ -27,25 +27,33 @@ func KeepalivedManages(ip netip.Addr) bool { return mayAnyMove("", FindRunning("
 func KeepalivedMayAdd(ip netip.Addr) bool { return mayAnyMove("", findRunningOrEnabled(""), ip) }
 
 // DropPossiblyManaged returns those of ips that no running keepalived can be moving. It returns none while a keepalived
-// runs whose configuration this process cannot read completely.
+// runs whose configuration this process cannot read completely, or which has changed since that keepalived started.
 func DropPossiblyManaged(ips []netip.Addr) []netip.Addr { return dropPossiblyManaged("", ips) }
 
 func dropPossiblyManaged(root string, ips []netip.Addr) []netip.Addr {
-	running := FindRunning(root)
-	if slices.ContainsFunc(running, func(k Keepalived) bool { return !k.readConfig(root).isComplete }) {
-		return nil
+	ips = slices.Clone(ips)
+	for _, k := range FindRunning(root) {
+		config := k.readConfig(root)
+		if !config.isComplete || config.changedAt.After(findFirstStart(root)) {
+			return nil
+		}
+		ips = slices.DeleteFunc(ips, config.mayMove(readList(root)))
 	}
-	return slices.DeleteFunc(slices.Clone(ips), func(ip netip.Addr) bool { return mayAnyMove(root, running, ip) })
+	return ips
 }
 
 // mayAnyMove reports whether one of all may move ip. Setup's list counts until the daemon has understood a newer configuration, because
 // the daemon must start wherever setup has accepted the configuration.
 func mayAnyMove(root string, all []Keepalived, ip netip.Addr) bool {
-	return slices.ContainsFunc(all, func(k Keepalived) bool {
-		config, list := k.readConfig(root), readList(root)
-		isListReplaced := config.isComplete && config.changedAt.After(list.changedAt)
-		return slices.Contains(config.ips, ip) || (slices.Contains(list.ips, ip) && !isListReplaced)
-	})
+	return slices.ContainsFunc(all, func(k Keepalived) bool { return k.readConfig(root).mayMove(readList(root))(ip) })
+}
+
+// mayMove returns the function that reports whether a keepalived with the configuration m may move an address.
+func (m movedIPs) mayMove(list movedIPs) func(netip.Addr) bool {
+	isListReplaced := m.isComplete && m.changedAt.After(list.changedAt)
+	return func(ip netip.Addr) bool {
+		return slices.Contains(m.ips, ip) || (slices.Contains(list.ips, ip) && !isListReplaced)
+	}
 }
 
 // Competitor is a keepalived that is known to move a floating IP.

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/proc"
 	_ "github.com/buoy-lb/buoy/test/testutil" // for its reaper of processes
 )
@@ -239,11 +240,13 @@ func TestWhichAddressesARunningKeepalivedMayManage(t *testing.T) {
 	for name, c := range map[string]struct {
 		config             string // "" if it cannot be read
 		runs, mayBeManaged bool
+		age                time.Duration // of the process; the file is an hour old
 	}{
-		"it has the address":           {movesIt, true, true},
-		"it has another":               {movesOther, true, false},
-		"its file cannot be read":      {"", true, true},
-		"it is enabled, and has ended": {movesIt, false, false},
+		"it has the address":                  {movesIt, true, true, 0},
+		"its file was edited after its start": {movesOther, true, true, 2 * time.Hour},
+		"it has another":                      {movesOther, true, false, 0},
+		"its file cannot be read":             {"", true, true, 0},
+		"it is enabled, and has ended":        {movesIt, false, false, 0},
 	} {
 		m := newMachine(t)
 		m.enable(UsualUnit)
@@ -251,7 +254,10 @@ func TestWhichAddressesARunningKeepalivedMayManage(t *testing.T) {
 			m.write(usualConfig, c.config)
 		}
 		if c.runs {
+			stat := fmt.Sprintf("/proc/%d/stat", m.now.Unix())
 			m.run(UsualUnit, "/usr/sbin/keepalived")
+			startedTicks := (clock.Boottime() - c.age) / (10 * time.Millisecond)
+			m.write(stat, fmt.Sprintf("1 (keepalived) %s%d", strings.Repeat("0 ", 19), startedTicks))
 		}
 		if left := dropPossiblyManaged(m.root, []netip.Addr{floatingIP}); (len(left) == 0) != c.mayBeManaged {
 			t.Errorf("%s: %v are left", name, left)

@@ -56,8 +56,9 @@ func (c claimingNode) IsMember() bool {
 	if err != nil {
 		return true // The start fails with that error in a moment.
 	}
-	defer dir.Close()
-	return dir.HasCluster()
+	hasCluster := dir.HasCluster()
+	_ = dir.Close() // After an error, the start cannot open the directory, and says so.
+	return hasCluster
 }
 
 // tokenRenewedFunc returns the function that reports whether p has got a new token, or nil if p has no such function.
