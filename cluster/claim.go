@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner"
@@ -34,11 +35,12 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 		l.startBarrierIfStale()
 	}
 
-	// If this machine has kept the address from a former term (keep.go), it is the target, and the claim is not a move.
-	// The claim then belongs neither in the history nor in a mail. But if the log has an order, the claim must record
-	// how that order has ended.
+	// If this machine has kept the address from a former term (keep.go), or has it by hand (manual.go), it is the
+	// target, and the claim is not a move. The claim then belongs neither in the history nor in a mail. But if the log
+	// has an order, the claim must record how that order has ended.
 	isOwnRecord := effectiveClaim(state, place.IP).Holder == place.Member
-	isStillHere := l.isKept(place.IP) && isOwnRecord && state.Orders[place.IP].To == ""
+	isHere := l.isKept(place.IP) || slices.Contains(l.listManual(), place.IP)
+	isStillHere := isHere && isOwnRecord && state.Orders[place.IP].To == ""
 	logsOrder := !isStillHere && !hasPostponedTransfer(state, place.IP)
 
 	fence := &claimFence{node: l.Node, lead: l.lead, order: order, logsOrder: logsOrder}
@@ -52,8 +54,8 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 	})
 }
 
-// handleClaimResult acts on what the Claimer has returned for order. isStillHere says that this machine had kept the
-// address when the claim began.
+// handleClaimResult acts on what the Claimer has returned for order. isStillHere says that this machine had the
+// address already when the claim began.
 func (l *loop) handleClaimResult(
 	addr *address, order fsm.Order, outcome assigner.Outcome, isStillHere bool, err error,
 ) {

@@ -6,14 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
 	"github.com/buoy-lb/buoy/internal/clock"
 )
 
 // This file ends the life of a manual address, which an operator has added to a member's interface by hand. If that
 // member is to hold the address, its claim takes the entry over. Otherwise the member removes the entry as soon as the
-// leader has the address.
+// leader has the address and serves it.
 
 // ManualAddresses finds and removes the floating IPs that an operator has added to this machine by hand. The provider
 // layer2 implements it. All methods are safe for concurrent use.
@@ -56,8 +55,7 @@ func (l *loop) removeManualIfClaimed(current reading) {
 	}
 	l.isRemovingManual = true
 	l.wg.Go(func() {
-		hint := l.fetchLeaderHint(current)
-		claimed := slices.DeleteFunc(slices.Clone(report.Manual), func(ip netip.Addr) bool { return !hint.Has(ip) })
+		claimed := l.findServedByLeader(current, report.Manual)
 		if len(claimed) > 0 && l.readRaft().mayRemoveManual() { // A pause may have begun meanwhile.
 			if err := l.cfg.Manual.RemoveManual(claimed...); err != nil {
 				l.log.Debug("cannot remove an address that was added by hand", "error", err) // The status shows that.
@@ -72,10 +70,12 @@ func (l *loop) removeManualIfClaimed(current reading) {
 	})
 }
 
-// fetchLeaderHint returns the hint of the leader in current, or nil if that member does not answer as the leader.
-func (l *loop) fetchLeaderHint(current reading) *fsm.Hint {
+// findServedByLeader returns those of ips that the leader in current has. If another member leads, it must answer as
+// the leader, and must not be known to serve nobody. An operator's entry is otherwise all that the clients have.
+func (l *loop) findServedByLeader(current reading, ips []netip.Addr) []netip.Addr {
+	ips = slices.Clone(ips)
 	if current.leaderID == l.cfg.Member.ID {
-		return l.hint.Load()
+		return slices.DeleteFunc(ips, func(ip netip.Addr) bool { return !l.hint.Load().Has(ip) })
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, l.cfg.Timing.Probe())
 	defer cancel()
@@ -83,7 +83,16 @@ func (l *loop) fetchLeaderHint(current reading) *fsm.Hint {
 	if err != nil || contact.LeaderID != current.leaderID {
 		return nil
 	}
-	return contact.Hint
+	clusterView := l.loggedView(l.readRaft())
+	for i, member := range clusterView.Members {
+		if member.Member.ID == contact.ID {
+			clusterView.Members[i].Report = &contact.Report // The log may still have one from before its return.
+		}
+	}
+	decision := placement.Decide(clusterView, time.Now())
+	return slices.DeleteFunc(ips, func(ip netip.Addr) bool {
+		return !contact.Hint.Has(ip) || decision.ServesNobody(contact.ID, ip)
+	})
 }
 
 // trackManual makes a leader look at an address again when a member reports a new manual entry for it, or the end of

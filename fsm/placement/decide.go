@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -86,6 +87,19 @@ func (d Decision) IsServedByOtherLeader() bool {
 	p := newPlacer(d.View, d.now)
 	return d.Leader != d.Self && slices.ContainsFunc(d.Addresses, func(addr Address) bool {
 		return (addr.Holder == d.Leader || addr.Ordered == d.Leader) && p.servesSomeClients(addr, leader)
+	})
+}
+
+// ServesNobody reports whether the member with this ID is known to serve no clients of ip if it has that address. The
+// log need not show it as the holder yet.
+func (d Decision) ServesNobody(id string, ip netip.Addr) bool {
+	member, _ := d.findMember(id)
+	p := newPlacer(d.View, d.now)
+	return slices.ContainsFunc(d.Addresses, func(addr Address) bool {
+		if addr.Holder != id || addr.Reach.CutOff == CutOffAndMoving || addr.Reach.CutOff == CutOffAndMoved {
+			addr.Reach.CutOff = "" // That is about another member.
+		}
+		return addr.IP == ip && !p.servesSomeClients(addr, member)
 	})
 }
 

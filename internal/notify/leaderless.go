@@ -89,11 +89,12 @@ func (id Identity) describeLeaderlessEnd(a alert) string {
 		length = "at least " + length
 	}
 	holder, addresses := a.status.NameConfirmedHolder()
+	own, _ := a.status.Own()
 	switch {
+	case a.status.Raft.Leader == "" && len(own.Manual) > 0:
+		return fmt.Sprintf("the address was added by hand on %s, after %v without a leader", id.Node, length)
 	case holder == "":
 		return fmt.Sprintf("%s was without a leader for %v", id.Node, length)
-	case a.status.Raft.Leader == "":
-		return fmt.Sprintf("%s has %s by hand, after %v without a leader", holder, addresses, length)
 	case a.loss.Kind == view.LossCertain:
 		return fmt.Sprintf("%s has %s, after an outage of %v", holder, addresses, length)
 	case holder == id.Node && a.event.From == id.Node && (a.loss.Kind == view.LossGivenUp || a.outages > 0):

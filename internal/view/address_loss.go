@@ -42,15 +42,14 @@ func (s Status) JudgeAddressLoss(wasHolder bool) AddressLoss {
 }
 
 // NameConfirmedHolder returns the member at which the leader has found addresses, and those addresses as part of a
-// sentence. Without a leader, only addresses that were added by hand count. holder is "" if there is no such member.
+// sentence. holder is "" if there is no such member.
 func (s Status) NameConfirmedHolder() (holder, addresses string) {
+	if s.Raft.Leader == "" {
+		return "", ""
+	}
 	var held []string
 	for _, ip := range s.Addresses {
-		isConfirmed := ip.isSettled()
-		if s.Raft.Leader == "" {
-			isConfirmed = s.isManual(ip)
-		}
-		if isConfirmed && (holder == "" || ip.Holder == holder) {
+		if ip.isSettled() && (holder == "" || ip.Holder == holder) {
 			holder, held = ip.Holder, append(held, ip.IP.String())
 		}
 	}

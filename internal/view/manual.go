@@ -107,17 +107,25 @@ func (s Status) duplicateFindings() (found []Finding) {
 		if !s.isDuplicate(ip) {
 			continue
 		}
-		where := "all but one of them"
-		if slices.Contains(ip.SeenOn, s.Raft.Leader) {
-			where = s.describeMachines(ip, s.Raft.Leader)
-		}
-		fact := fmt.Sprintf("%s is on %s at once, so its clients may arrive at either", ip.IP, s.describeMachines(ip, ""))
-		const advice = "remove it on %s, and from the network configuration there: %s. " +
-			"If keepalived or another cluster has added it, stop that instead"
-		f := NewFinding(Duplicate, fact).Because("several machines", ip.IP).At(ip.IP).
-			Advise(advice, where, remedy.Commandf("sudo ip address flush to %s", ip.IP))
+		fact := fmt.Sprintf("%s at once, so its clients may arrive at either", s.DescribePlace(ip))
+		f := NewFinding(Duplicate, fact).Because("several machines", ip.IP).At(ip.IP)
 		f.IsUncertain = true
-		found = append(found, f)
+		found = append(found, f.WithAdvice(s.adviseOnDuplicate(ip)))
 	}
 	return found
+}
+
+// adviseOnDuplicate returns how to take ip from all machines but one. That one is the leader, unless it serves nobody.
+func (s Status) adviseOnDuplicate(ip Address) remedy.Advice {
+	where := "all but one of them"
+	if leader, _ := s.Member(s.Raft.Leader); slices.Contains(ip.SeenOn, leader.ID) {
+		if (leader.ClientsFail || leader.PublicFault != "") && !slices.Contains(leader.Manual, ip.IP) {
+			const format = "%s cannot serve the clients. Repair it, or take the address from it by stopping buoy there: %s"
+			return remedy.Advise(format, leader.ID, remedy.Command("sudo systemctl stop buoy"))
+		}
+		where = s.describeMachines(ip, leader.ID)
+	}
+	const format = "remove it on %s, and from the network configuration there: %s. " +
+		"If keepalived or another cluster has added it, stop that instead"
+	return remedy.Advise(format, where, remedy.Commandf("sudo ip address flush to %s", ip.IP))
 }

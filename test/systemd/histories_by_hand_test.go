@@ -167,7 +167,7 @@ func TestHistoryByHandAndAllReturn(t *testing.T) {
 	s.loseAllButLB2()
 	mails.awaitMail("the outage", began, isBeginning)
 	s.addByHand()
-	mails.awaitMail("the end", began, matching("lb2 has 10.114.0.100 by hand"))
+	mails.awaitMail("the end", began, matching("added by hand on lb2"))
 	s.lb2.run("systemctl restart buoy")
 	s.lb2.awaitVerdict("Clients seem to be served by lb2")
 	s.lb2.runAndLog("buoy doctor")
