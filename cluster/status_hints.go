@@ -16,22 +16,28 @@ func (b statusBuilder) addHints(status *view.Status) {
 		addr := &status.Addresses[i]
 		switch {
 		case b.lead == nil && b.leaderID == "":
-			addr.SeenOn = b.nameHintedMembers(addr.IP) // The daemon adds those of the other members.
-			status.NoteOwnManual(addr)
+			addr.SeenOn = b.nameHintedMembers(addr.IP, true) // The daemon adds the hints of the other members.
+			if b.usesLayer2() {
+				status.NoteOwnManual(addr)
+			} else {
+				addr.NotOn = b.nameHintedMembers(addr.IP, false)
+			}
 		case b.lead != nil && b.usesLayer2():
 			addr.SeenOn = b.nameRivalHolders(addr.IP)
 		case b.lead != nil && b.isUnconfirmed(*addr):
-			addr.SeenOn = b.nameHintedMembers(addr.IP)
-			addr.CannotMove = len(addr.SeenOn) == 1 && b.canNobodyWrite(addr.IP)
+			addr.SeenOn = b.nameHintedMembers(addr.IP, true)
+			addr.NotOn = b.nameHintedMembers(addr.IP, false)
 			status.NoteUnconfirmed(addr)
+			addr.CannotMove = len(addr.SeenOn) == 1 && b.canNobodyWrite(*addr)
 		}
 	}
 }
 
-// nameHintedMembers returns the names of the members whose hints have ip, in alphabetical order.
-func (b statusBuilder) nameHintedMembers(ip netip.Addr) (names []string) {
+// nameHintedMembers returns the names of the members whose hints have ip or, unless hasIP is set, lack it. They are in
+// alphabetical order.
+func (b statusBuilder) nameHintedMembers(ip netip.Addr, hasIP bool) (names []string) {
 	for id, hint := range b.collectHints(b.lead, b.now) {
-		if hint.Has(ip) {
+		if hint != nil && hint.Has(ip) == hasIP {
 			names = append(names, b.replica.NameOf(id))
 		}
 	}
@@ -69,12 +75,11 @@ func (b statusBuilder) isUnconfirmed(addr view.Address) bool {
 	return known.isUnanswered || (addr.MayHaveMoved && known.pollsFail) || expectsNoAnswer
 }
 
-// canNobodyWrite reports whether no member could move ip: the cloud keeps failing as it would for all of them, or each
-// balancer that answers has a claim fault.
-func (b statusBuilder) canNobodyWrite(ip netip.Addr) bool {
-	known := b.lead.addresses[ip]
-	hasCloudFailed := known.failsForAll && b.now.Sub(known.failingSince) >= lastingFailureTime
-	return hasCloudFailed || !b.decision.CanAnyWrite()
+// canNobodyWrite reports whether no member could move addr, because each balancer that answers has a claim fault. If
+// the address has left its last holder, it is enough that the cloud fails as it would for all members. On the last
+// holder it is not, because a drain there tries a write, which may work.
+func (b statusBuilder) canNobodyWrite(addr view.Address) bool {
+	return !b.decision.CanAnyWrite() || (addr.FollowsHint() && b.lead.addresses[addr.IP].failsForAll)
 }
 
 // listVerdicts returns the verdict for each address of status. Where a hint has named the holder, it judges that member.

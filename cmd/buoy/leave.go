@@ -18,8 +18,9 @@ func newLeaveCommand(g *globals) *cobra.Command {
 		Use:   "leave",
 		Short: "Remove this node from the cluster permanently",
 		Long: `Remove this node from its cluster permanently, after moving the address to another balancer. It is
-refused if no other balancer can take over and serve the clients, or if the others would lose their
-quorum. The daemon keeps running, ready for "buoy join". For maintenance, use "buoy drain" instead.`,
+refused if no other balancer can take over and serve the clients, if no member can write to the cloud
+to move the address away, or if the others would lose their quorum. The daemon keeps running, ready
+for "buoy join". For maintenance, use "buoy drain" instead.`,
 		Example: `  buoy leave && systemctl disable --now buoy`,
 		RunE:    g.onMember(runLeave),
 	}

@@ -28,6 +28,11 @@ func (e *reachEvaluator) evaluateHolder(reach *Reach, holder Candidate) {
 			failing = append(failing, record)
 		}
 	}
+	for _, record := range failing {
+		if record.Kind == fsm.ProbeFloatingIP && e.summarizeProbes(holder, record.Kind, record.Port).isFailing() {
+			reach.SilentPort = record.Port
+		}
+	}
 	if activity.OverruleProbes() { //lab:client-overrules
 		failing = nil
 	}

@@ -25,6 +25,9 @@ type Reach struct {
 	// is empty. The suspicion alone does not move the address. But if the holder also becomes ineligible, for example because its
 	// daemon restarts, the failover skips the usual grace period.
 	Suspected string
+	// SilentPort is a port at which probes of the floating IP itself used to work, and fail now. It is 0 if there is
+	// none. Unlike the fields above, it holds even if the address is on another machine than its holder.
+	SilentPort uint16
 	// Standings contains the reachability of each balancer, keyed by member ID. It omits balancers on which reachability checks
 	// are turned off (`outside: false`). It also omits ineligible balancers, except those that are in FAULT but still accept
 	// connections.

@@ -60,6 +60,8 @@ type Address struct {
 	// SeenOn names the members whose metadata or interface shows the address. It is set only with IsUnconfirmed, without
 	// a leader, or if several machines on an own network have the address. A stranger is named by its MAC address.
 	SeenOn []string `json:"seen_on,omitempty"`
+	// NotOn names the members whose metadata lacks the address. It is set only with IsUnconfirmed, or without a leader.
+	NotOn []string `json:"not_on,omitempty"`
 	// CannotMove says that the address is on the one member in SeenOn, and that no member can write to the cloud.
 	CannotMove bool `json:"cannot_move,omitempty"`
 	// CutOff says why clients do not reach the holder; it is empty if they do, as far as is known.

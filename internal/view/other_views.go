@@ -23,12 +23,15 @@ func (s *Status) AddOtherViews(views []Status) (kept []LostHolder) {
 	return kept
 }
 
-// addOwnHint adds the member whose own view is theirs to the SeenOn of each address that its hint has.
+// addOwnHint adds the member whose own view is theirs to the SeenOn or the NotOn of each address, as its hint says.
 func (s *Status) addOwnHint(theirs Status) {
-	isHinted := func(ip Address) bool { return slices.Contains(ip.SeenOn, theirs.Self) }
+	isThere := func(ip Address) bool { return slices.Contains(ip.SeenOn, theirs.Self) }
+	isNotThere := func(ip Address) bool { return slices.Contains(ip.NotOn, theirs.Self) }
 	for i, ip := range s.Addresses {
-		if theirs.hasAddress(ip.IP, isHinted) {
+		if theirs.hasAddress(ip.IP, isThere) {
 			s.Addresses[i].SeenOn = addName(ip.SeenOn, theirs.Self)
+		} else if theirs.hasAddress(ip.IP, isNotThere) {
+			s.Addresses[i].NotOn = addName(ip.NotOn, theirs.Self)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (s Status) mayDoubtStand(f Finding) bool {
 		isThere := func(ip Address) bool { return ip.Moving == nil && !ip.isOnlyLastSeen() }
 		return member.State != StateUnreachable && s.hasAddress(f.Address, isThere)
 	case Unheld: // A machine outside the cluster has the address.
-		return s.hasAddress(f.Address, func(ip Address) bool { return ip.Instance != "" })
+		return s.hasAddress(f.Address, func(ip Address) bool { return ip.Instance != "" && ip.Holder == "" })
 	default:
 		return false
 	}

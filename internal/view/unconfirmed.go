@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // This file says where an address is while the cloud does not confirm that, as after an operator has moved the address
@@ -61,6 +63,32 @@ func (s Status) describeLastSeen() string {
 	}
 	return fmt.Sprintf("%d addresses were last seen on %s", len(unknown), joinNames(slices.Compact(holders), "and"))
 }
+
+// departedAddressFindings returns a problem for each address that its last holder no longer has, and that may be on a
+// balancer whose metadata is not known. An operator may have moved the address to a machine that has died since.
+func (s Status) departedAddressFindings() (found []Finding) {
+	for _, ip := range s.Addresses {
+		if !ip.isOnlyLastSeen() || len(ip.SeenOn) > 0 || !slices.Contains(ip.NotOn, ip.Holder) {
+			continue
+		}
+		var unknown []string
+		for _, m := range s.Members {
+			if m.Role == fsm.RoleBalancer && !slices.Contains(ip.NotOn, m.ID) {
+				unknown = append(unknown, m.ID)
+			}
+		}
+		if len(unknown) > 0 {
+			const format = "%s has left %s, according to the metadata there, and may be on %s"
+			f := NewFinding(Unheld, fmt.Sprintf(format, ip.IP, ip.Holder, joinNames(unknown, "or"))).Because(causeDeparted)
+			f.IsUncertain = true
+			found = append(found, f.At(ip.IP).Advise("point it at a working balancer in the cloud's console"))
+		}
+	}
+	return found
+}
+
+// causeDeparted is the Cause of such a finding.
+const causeDeparted Cause = "departed"
 
 // DescribeStuckAddress returns the fact that member has an address which no member can move, or false if it has none.
 func (s Status) DescribeStuckAddress(member string) (fact string, isStuck bool) {

@@ -82,10 +82,10 @@ func (s Status) describePlaceOf(problem Finding) string {
 	switch {
 	case i < 0:
 		return s.describeLastSeen()
-	case problem.Code == Unheld:
-		return ""
 	case s.Addresses[i].isOnlyLastSeen():
 		return s.Addresses[i].describeLastSeen()
+	case problem.Code == Unheld:
+		return ""
 	}
 	return s.DescribePlace(s.Addresses[i])
 }

@@ -28,6 +28,38 @@ var consoleMoves = []history{
 		s.lb(2).breakAllBackends()
 		s.wantVerdict(s.lb(3), "Clients get errors: "+s.ips[0].String()+" is on lb2", 30*time.Second)
 	}},
+	{"the member that got the address in the console is lost", onShapes(threeRanked), func(s *site) {
+		s.setFaultsOnAll(func(f *faults) { f.badToken = true })
+		s.moveByHand(s.ips[0], s.lb(2))
+		s.wantVerdict(s.lb(3), "Clients are served by lb2", 15*time.Second)
+		s.lb(2).powerOff()
+		s.advance(10 * time.Second)
+		s.wantVerdict(s.lb(3), "Clients may not be served", 0)
+		s.lb(3).powerOff()
+		s.advance(10 * time.Second)
+		s.wantVerdict(s.lb(1), "Clients may not be served", 0)
+	}},
+	{"the address does not arrive after a move in the console", withHints[:2], func(s *site) {
+		s.setFaultsOnAll(func(f *faults) { f.badToken = true })
+		s.lb(2).setFaults(func(f *faults) { f.cursed = true })
+		s.moveByHand(s.ips[0], s.lb(2))
+		s.advance(time.Minute)
+		s.wantVerdict(s.lb(3), "Clients may not be served: "+s.ips[0].String()+" is on lb2", 0)
+	}},
+	{"the address is moved in the console from a holder that is cut off", withHints[:2], func(s *site) {
+		s.changeAndPropagate(func() { s.apiFails = true })
+		s.lb(1).setPublic(firewallShut)
+		s.advance(time.Minute)
+		s.moveByHand(s.ips[0], s.lb(2))
+		s.advance(settle)
+		s.wantVerdict(s.lb(3), "Clients are served by lb2", 0)
+	}},
+	{"the holder is drained while only the reads of the API fail", onShapes(threeRanked), func(s *site) {
+		s.changeAndPropagate(func() { s.cloud.readsFail = true })
+		s.advance(time.Minute)
+		s.mustRequest(fsm.RequestDrain, s.lb(1))
+		s.wantHolder(s.lb(2), 5*time.Second)
+	}},
 	{"a move in the console runs no hook on a drained holder", onShapes(threeRanked), func(s *site) {
 		s.setFaultsOnAll(func(f *faults) { f.badToken = true })
 		s.advance(time.Minute)
@@ -147,6 +179,9 @@ var manualAddresses = []history{
 			s.lb(3).startDaemon()
 			s.advance(10 * time.Second)
 		})
+		if move := s.status().LastMove(); move == nil || move.From != "lb1" || move.To != "lb2" {
+			s.failf("want the move by hand to be the last in the history, got %+v", move)
+		}
 		if s.checkLocked(func() bool { return s.lb(2).hasByHand(s.ips[0]) }) {
 			s.failf("lb2 has not taken the address over: %s", s.describe())
 		}
@@ -209,6 +244,25 @@ var manualAddresses = []history{
 		s.wantVerdict(s.lb(3), "Clients are served by lb1", 20*time.Second)
 		s.wantOneCarrier()
 	}},
+	{"the address is added by hand beside a holder whose HAProxy is dead", onShapes(ownNetwork), func(s *site) {
+		s.lb(2).setFaults(func(f *faults) { f.requiredCheck = true })
+		s.advance(settle)
+		s.lb(1).setFaults(haproxyDies)
+		s.wantRescueByHandToLast()
+		if remedy := s.lb(3).readStatus().Problems[0]; remedy.Command != "sudo systemctl stop buoy" {
+			s.failf("want the advice to stop buoy on lb1, got: %s", remedy.Text)
+		}
+		s.lb(1).stopDaemon(false)
+		s.advance(settle)
+		s.wantOneCarrier()
+		s.wantServed(0)
+	}},
+	{"the address is added by hand beside a holder that is cut off", onShapes(ownNetwork), func(s *site) {
+		s.lb(2).setPublic(membersBanned)
+		s.advance(time.Minute)
+		s.lb(1).setPublic(cablePulled)
+		s.wantRescueByHandToLast()
+	}},
 	{"the address is added by hand on two members", onShapes(fiveRanked.withProvider(layer2)), func(s *site) {
 		for _, number := range []int{4, 5, 1} {
 			s.lb(number).powerOff()
@@ -231,6 +285,16 @@ func (s *site) addByHandOnSurvivor() {
 	s.advance(settle)
 	s.lb(2).addByHand(s.ips...)
 	s.wantVerdict(s.lb(2), "Clients seem to be served by lb2", 3*time.Second)
+}
+
+// wantRescueByHandToLast adds the addresses on lb2 while lb1 has them and serves nobody, and wants them to stay there.
+func (s *site) wantRescueByHandToLast() {
+	s.advance(30 * time.Second)
+	s.lb(2).addByHand(s.ips...)
+	s.advance(settle)
+	if !s.checkLocked(func() bool { return s.lb(2).carries(s.ips[0]) }) {
+		s.failf("lb2 has removed the address: %s", s.describe())
+	}
 }
 
 // wantBriefDuplicates calls do, lets the site settle, and wants two machines to have had an address for under 2 s.
