@@ -105,7 +105,8 @@ func TestLossesOfTheMajorityOnLayer2(t *testing.T) {
 	for _, command := range offered[1:] {
 		survivor.runInTerminal(command)
 	}
-	s.awaitServedBy(survivor.name)
+	s.awaitServedBy(survivor.name) // The first command has added the address by hand.
+	survivor.awaitVerdict("Clients are served by " + survivor.name)
 	c := startPollingClient(t, s.deliver)
 	switchOnTogether(lost)
 	s.rejoinAll(lost)
