@@ -34,7 +34,7 @@ func dropPossiblyManaged(root string, ips []netip.Addr) []netip.Addr {
 	ips = slices.Clone(ips)
 	for _, k := range FindRunning(root) {
 		config := k.readConfig(root)
-		if !config.isComplete || config.changedAt.After(findFirstStart(root)) {
+		if !config.isComplete || config.touchedAt.After(findFirstStart(root)) {
 			return nil
 		}
 		ips = slices.DeleteFunc(ips, config.mayMove(readList(root)))
@@ -95,6 +95,7 @@ func IsConfigured(ip netip.Addr) bool {
 type movedIPs struct {
 	ips        []netip.Addr
 	changedAt  time.Time // zero if that is not known
+	touchedAt  time.Time // see vrrpconf.File; zero for the list
 	isComplete bool      // all files were read and understood
 }
 
@@ -114,7 +115,12 @@ func (k Keepalived) readConfig(root string) movedIPs {
 		return movedIPs{}
 	}
 	file, err := vrrpconf.Parse(root+k.Config, k.Host)
-	return movedIPs{ips: file.ListMovedIPs(), changedAt: file.ChangedAt, isComplete: err == nil && !file.IsPartial}
+	return movedIPs{
+		ips:        file.ListMovedIPs(),
+		changedAt:  file.ChangedAt,
+		touchedAt:  file.TouchedAt,
+		isComplete: err == nil && !file.IsPartial,
+	}
 }
 
 // readList returns setup's list, which has the form [192.0.2.1 2001:db8::1]. It is empty if there is none.

@@ -240,13 +240,13 @@ func TestWhichAddressesARunningKeepalivedMayManage(t *testing.T) {
 	for name, c := range map[string]struct {
 		config             string // "" if it cannot be read
 		runs, mayBeManaged bool
-		age                time.Duration // of the process; the file is an hour old
+		age                time.Duration // of the process; the file is new, but has the date of an hour ago
 	}{
-		"it has the address":                  {movesIt, true, true, 0},
-		"its file was edited after its start": {movesOther, true, true, 2 * time.Hour},
-		"it has another":                      {movesOther, true, false, 0},
-		"its file cannot be read":             {"", true, true, 0},
-		"it is enabled, and has ended":        {movesIt, false, false, 0},
+		"it has the address":                 {movesIt, true, true, 0},
+		"an older file has replaced its own": {movesOther, true, true, time.Minute},
+		"it has another":                     {movesOther, true, false, 0},
+		"its file cannot be read":            {"", true, true, 0},
+		"it is enabled, and has ended":       {movesIt, false, false, 0},
 	} {
 		m := newMachine(t)
 		m.enable(UsualUnit)

@@ -30,6 +30,10 @@ func (s *source) expandInclude(at Position, pattern string, depth int) error {
 			return at.Errorf("include: %w", err)
 		}
 		s.IsPartial = s.IsPartial || isBehindClosedFolder(p)
+		folders, _ := globVisible(filepath.Dir(p)) // The pattern is valid.
+		for _, folder := range folders {
+			s.noteTouched(folder)
+		}
 		for _, path := range paths {
 			if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || slices.Contains(read, path) {
 				continue

@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
@@ -65,11 +68,23 @@ func (s *source) noteMistake(err error) {
 	}
 }
 
+// noteTouched raises TouchedAt to the time at which the inode of path has last changed.
+func (s *source) noteTouched(path string) {
+	var stat unix.Stat_t
+	if unix.Stat(path, &stat) != nil {
+		return
+	}
+	if at := time.Unix(stat.Ctim.Unix()); at.After(s.TouchedAt) {
+		s.TouchedAt = at
+	}
+}
+
 // expandFile reads the file at path and expands each of its lines. depth is the number of nested includes.
 func (s *source) expandFile(path string, depth int) error {
 	if info, err := os.Stat(path); err == nil && info.ModTime().After(s.ChangedAt) {
 		s.ChangedAt = info.ModTime()
 	}
+	s.noteTouched(path)
 	text, err := readFile(path)
 	if err != nil {
 		s.noteMistake(&Error{File: path, Err: err})

@@ -21,6 +21,9 @@ type File struct {
 	IsPartial bool
 	// ChangedAt is the time of the newest file.
 	ChangedAt time.Time
+	// TouchedAt is when one of the files, or the folder of an include, was last changed in any way. Unlike ChangedAt, it
+	// shows that a file was deleted, or replaced by an older one.
+	TouchedAt time.Time
 }
 
 // Statement is a line of the configuration, and the statements of its block if it has one.
