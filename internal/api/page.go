@@ -61,6 +61,7 @@ func formatPolicyHash(source string) string {
 // the time while that state lasts.
 func (c *statusCache) servePage(w http.ResponseWriter, r *http.Request) {
 	if !c.viewer.Alive() { // The status would be that of the loop's last step.
+		w.Header().Set("Refresh", "5") // A tab that loads this answer has no script to recover with.
 		writeText(w, false, "", loopHangs)
 		return
 	}

@@ -170,8 +170,12 @@ func (t *pageTimeline) drawFaults(faults []view.Fault, m view.Member) lane {
 			bars = &l.Silent
 		}
 		*bars = t.addBar(*bars, f.At, f.End(t.To), formatClock(f.At)+": "+f.Fact)
+		explanation := f.Explain()
+		if f.Health == view.HealthDegraded && f.Until != nil { // Explain leaves the length to the list's column.
+			explanation += " for " + f.FormatLength()
+		}
 		for _, o := range f.Outages {
-			l.Outages = t.addBar(l.Outages, o.At, o.Until, formatClock(o.At)+": "+f.Explain())
+			l.Outages = t.addBar(l.Outages, o.At, o.Until, formatClock(o.At)+": "+explanation)
 		}
 	}
 	if m.State == view.StateUnreachable { // No member may have recorded that yet.

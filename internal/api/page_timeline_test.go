@@ -49,6 +49,16 @@ func TestTimelineHasALaneForEachMember(t *testing.T) {
 	}
 }
 
+func TestBarOfAnOutageHasItsLength(t *testing.T) {
+	outage := view.Span{At: minutesAgo(50), Until: minutesAgo(40)}
+	body, _ := pageOf(t, newPastNode(view.Fault{
+		At: outage.At, Until: &outage.Until, Outages: []view.Span{outage}, Member: "lb1", Health: view.HealthDegraded,
+	}))
+	if got := findOnPage(body, `<rect class="outage".*?<title>([^<]*)`); !strings.Contains(got, "10m") {
+		t.Errorf("the bar of an outage of ten minutes says %q", got)
+	}
+}
+
 func TestTimelineOfRemovedAddress(t *testing.T) {
 	node := newPastNode()
 	removed := node.history[0]

@@ -37,6 +37,12 @@ func TestIncidents(t *testing.T) {
 			[]view.Fault{datedBack(red(record("lb3", "lb1", view.NoLeader, 5, 12)))},
 			"lb1 degraded 12s no_leader. Clients were probably not served",
 		},
+		"the quorum returns without the holder": {
+			[]view.Fault{
+				datedBack(red(record("lb3", "lb1", view.NoLeader, 5, 12))), record("lb2", "lb1", view.Unanswered, 12, 20),
+			},
+			"lb1 degraded at least 12s no_leader. Clients were probably not served",
+		},
 		"an isolated node has lost the leader before the leader has missed it": {
 			[]view.Fault{
 				record("lb1", "lb3", view.Unanswered, 2, 50), datedBack(red(record("lb3", "lb1", view.NoLeader, 5, 51))),

@@ -146,7 +146,7 @@ func (f Fault) End(now time.Time) time.Time {
 }
 
 // FormatLength returns how long f has lasted. Of an outage, it returns only for how long clients were affected, without
-// the time that the checks have needed afterwards. That is a minimum unless the outage's beginning is known.
+// the time that the checks have needed afterwards. That is a minimum unless the whole outage is known.
 func (f Fault) FormatLength() string {
 	if f.Until == nil {
 		return "ongoing"
@@ -160,7 +160,9 @@ func (f Fault) FormatLength() string {
 // formatOutages returns for how long f has affected clients. f must have an outage.
 func (f Fault) formatOutages() string {
 	isBeginningKnown := f.NoticedAt != nil && f.Outages[0].At.Equal(f.At)
-	return formatDuration(f.measureOutages(), f.AtLeast || !isBeginningKnown)
+	// After an election, the address may still be on a lost member until the new leader has noticed that.
+	isWhole := len(f.Outages) == 1 && f.Until != nil && !f.Outages[0].Until.Before(*f.Until)
+	return formatDuration(f.measureOutages(), f.AtLeast || !isBeginningKnown || !isWhole)
 }
 
 // formatDuration returns length for people, after "at least" if it is a minimum.
