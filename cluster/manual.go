@@ -55,7 +55,7 @@ func (l *loop) removeManualIfClaimed(current reading) {
 	}
 	l.isRemovingManual = true
 	l.wg.Go(func() {
-		claimed := l.findServedByLeader(current, report.Manual)
+		claimed := l.findClaimedByLeader(current, report.Manual)
 		if len(claimed) > 0 && l.readRaft().mayRemoveManual() { // A pause may have begun meanwhile.
 			if err := l.cfg.Manual.RemoveManual(claimed...); err != nil {
 				l.log.Debug("cannot remove an address that was added by hand", "error", err) // The status shows that.
@@ -70,9 +70,9 @@ func (l *loop) removeManualIfClaimed(current reading) {
 	})
 }
 
-// findServedByLeader returns those of ips that the leader in current has. If another member leads, it must answer as
-// the leader, and must not be known to serve nobody. An operator's entry is otherwise all that the clients have.
-func (l *loop) findServedByLeader(current reading, ips []netip.Addr) []netip.Addr {
+// findClaimedByLeader returns those of ips that the leader in current has. If another member leads, it must answer as
+// the leader. An address is left out if only this member serves its clients.
+func (l *loop) findClaimedByLeader(current reading, ips []netip.Addr) []netip.Addr {
 	ips = slices.Clone(ips)
 	if current.leaderID == l.cfg.Member.ID {
 		return slices.DeleteFunc(ips, func(ip netip.Addr) bool { return !l.hint.Load().Has(ip) })
@@ -91,7 +91,8 @@ func (l *loop) findServedByLeader(current reading, ips []netip.Addr) []netip.Add
 	}
 	decision := placement.Decide(clusterView, time.Now())
 	return slices.DeleteFunc(ips, func(ip netip.Addr) bool {
-		return !contact.Hint.Has(ip) || decision.ServesNobody(contact.ID, ip)
+		isNeededHere := decision.ServesNobody(contact.ID, ip) && !decision.ServesNobody(l.cfg.Member.ID, ip)
+		return !contact.Hint.Has(ip) || isNeededHere
 	})
 }
 

@@ -91,9 +91,14 @@ func (d Decision) IsServedByOtherLeader() bool {
 }
 
 // ServesNobody reports whether the member with this ID is known to serve no clients of ip if it has that address. The
-// log need not show it as the holder yet.
+// log need not show it as the holder yet. A drain does not count, nor does a check that fails while HAProxy serves.
 func (d Decision) ServesNobody(id string, ip netip.Addr) bool {
 	member, _ := d.findMember(id)
+	member = member.withoutPlannedStep()
+	if member.Report != nil {
+		member.Report = new(*member.Report)
+		member.Report.Health = fsm.HealthOK
+	}
 	p := newPlacer(d.View, d.now)
 	return slices.ContainsFunc(d.Addresses, func(addr Address) bool {
 		if addr.Holder != id || addr.Reach.CutOff == CutOffAndMoving || addr.Reach.CutOff == CutOffAndMoved {

@@ -115,11 +115,15 @@ func (s Status) duplicateFindings() (found []Finding) {
 	return found
 }
 
-// adviseOnDuplicate returns how to take ip from all machines but one. That one is the leader, unless it serves nobody.
+// adviseOnDuplicate returns how to take ip from all machines but one. That one is the leader, unless only a member with
+// a manual address can serve the clients.
 func (s Status) adviseOnDuplicate(ip Address) remedy.Advice {
 	where := "all but one of them"
 	if leader, _ := s.Member(s.Raft.Leader); slices.Contains(ip.SeenOn, leader.ID) {
-		if (leader.ClientsFail || leader.PublicFault != "") && !slices.Contains(leader.Manual, ip.IP) {
+		hasByHand := func(m Member) bool { return slices.Contains(m.Manual, ip.IP) }
+		servesByHand := func(m Member) bool { return hasByHand(m) && !m.ClientsFail }
+		leaderFails := leader.ClientsFail || leader.PublicFault != ""
+		if leaderFails && !hasByHand(leader) && slices.ContainsFunc(s.Members, servesByHand) {
 			const format = "%s cannot serve the clients. Repair it, or take the address from it by stopping buoy there: %s"
 			return remedy.Advise(format, leader.ID, remedy.Command("sudo systemctl stop buoy"))
 		}
