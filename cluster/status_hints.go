@@ -75,11 +75,12 @@ func (b statusBuilder) isUnconfirmed(addr view.Address) bool {
 	return known.isUnanswered || (addr.MayHaveMoved && known.pollsFail) || expectsNoAnswer
 }
 
-// canNobodyWrite reports whether no member could move addr, because each balancer that answers has a claim fault. If
-// the address has left its last holder, it is enough that the cloud fails as it would for all members. On the last
-// holder it is not, because a drain there tries a write, which may work.
+// canNobodyWrite reports whether no member could move addr: each balancer that answers has a claim fault, or the cloud
+// fails as it would for all of them. If the address has not left its last holder, one failed call is not enough.
 func (b statusBuilder) canNobodyWrite(addr view.Address) bool {
-	return !b.decision.CanAnyWrite() || (addr.FollowsHint() && b.lead.addresses[addr.IP].failsForAll)
+	known := b.lead.addresses[addr.IP]
+	isLasting := b.now.Sub(known.failingSince) >= lastingFailureTime
+	return !b.decision.CanAnyWrite() || (known.failsForAll && (isLasting || addr.FollowsHint()))
 }
 
 // listVerdicts returns the verdict for each address of status. Where a hint has named the holder, it judges that member.

@@ -81,7 +81,8 @@ func (s Status) departedAddressFindings() (found []Finding) {
 			const format = "%s has left %s, according to the metadata there, and may be on %s"
 			f := NewFinding(Unheld, fmt.Sprintf(format, ip.IP, ip.Holder, joinNames(unknown, "or"))).Because(causeDeparted)
 			f.IsUncertain = true
-			found = append(found, f.At(ip.IP).Advise("point it at a working balancer in the cloud's console"))
+			const advice = "look in the cloud's console, and move it there only if it is not on a working balancer"
+			found = append(found, f.At(ip.IP).Advise(advice))
 		}
 	}
 	return found

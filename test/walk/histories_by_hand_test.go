@@ -54,10 +54,17 @@ var consoleMoves = []history{
 		s.advance(settle)
 		s.wantVerdict(s.lb(3), "Clients are served by lb2", 0)
 	}},
-	{"the holder is drained while only the reads of the API fail", onShapes(threeRanked), func(s *site) {
+	{"the holder is drained while the API fails", onShapes(threeRanked), func(s *site) {
+		s.changeAndPropagate(func() { s.apiFails = true })
+		s.advance(3 * time.Minute)
+		if s.sendRequest(fsm.Request{Kind: fsm.RequestDrain, Member: "lb1"}) == nil {
+			s.failf("the drain was accepted")
+		}
+	}},
+	{"the holder's drain is forced while only the reads of the API fail", onShapes(threeRanked), func(s *site) {
 		s.changeAndPropagate(func() { s.cloud.readsFail = true })
 		s.advance(time.Minute)
-		s.mustRequest(fsm.RequestDrain, s.lb(1))
+		s.must(s.sendRequest(fsm.Request{Kind: fsm.RequestDrain, Member: "lb1", Force: true}))
 		s.wantHolder(s.lb(2), 5*time.Second)
 	}},
 	{"a move in the console runs no hook on a drained holder", onShapes(threeRanked), func(s *site) {
@@ -263,6 +270,16 @@ var manualAddresses = []history{
 		s.lb(1).setPublic(cablePulled)
 		s.wantRescueByHandToLast()
 	}},
+	{"the address is added by hand beside a holder that serves in FAULT", onShapes(ownNetwork), func(s *site) {
+		s.setFaultsOnAll(func(f *faults) { f.requiredCheck = true })
+		s.wantAdditionByHandToEnd()
+	}},
+	{"the address is added by hand while all servers are down", onShapes(ownNetwork), func(s *site) {
+		s.lb(1).breakAllBackends()
+		s.lb(2).breakAllBackends()
+		s.wantAdditionByHandToEnd()
+		s.wantVerdict(s.lb(3), "Clients get errors", 0)
+	}},
 	{"the address is added by hand on two members", onShapes(fiveRanked.withProvider(layer2)), func(s *site) {
 		for _, number := range []int{4, 5, 1} {
 			s.lb(number).powerOff()
@@ -295,6 +312,13 @@ func (s *site) wantRescueByHandToLast() {
 	if !s.checkLocked(func() bool { return s.lb(2).carries(s.ips[0]) }) {
 		s.failf("lb2 has removed the address: %s", s.describe())
 	}
+}
+
+// wantAdditionByHandToEnd adds the addresses on lb2 while lb1 has them, and wants lb2 to remove them.
+func (s *site) wantAdditionByHandToEnd() {
+	s.advance(settle)
+	s.wantBriefDuplicates(func() { s.lb(2).addByHand(s.ips...) })
+	s.wantOneCarrier()
 }
 
 // wantBriefDuplicates calls do, lets the site settle, and wants two machines to have had an address for under 2 s.
