@@ -47,8 +47,8 @@
 //
 //   - A running keepalived has the address in its configuration. The address is then shared: a paused cluster sees it
 //     here, and a claim leaves keepalived's entry alone. The keeper adds its own when that entry is gone.
-//   - It is a manual address (manual.go): this machine is a member, no running keepalived may manage the address, and it
-//     is not the interface's first address of its family. A claim takes it over, and the node removes it on request.
+//   - It is a manual address (manual.go): this machine is a member, no running keepalived may manage the address, and
+//     it is not the interface's first address of its family. A claim takes it over, and the node removes it on request.
 //     The kernel's order tells which address is the first. For IPv6 that takes a kernel that lists the newest first.
 //
 // The package needs CAP_NET_ADMIN to change addresses, and CAP_NET_RAW to send ARP and neighbour

@@ -159,7 +159,8 @@ func (l *link) prepareTakeover(index int, ip netip.Addr) error {
 	return err
 }
 
-// describeManualHolding returns the answer of Holder if this machine has the address only because an operator has added it.
+// describeManualHolding returns the answer of Holder if this machine has the address only because an operator has
+// added it.
 func (p *Provider) describeManualHolding(ctx context.Context) (assigner.Holding, error) {
 	if !assigner.IsRoutine(ctx) {
 		return assigner.Holding{}, nil
