@@ -71,7 +71,7 @@ func (l *loop) removeManualIfClaimed(current reading) {
 }
 
 // findClaimedByLeader returns those of ips that the leader in current has. If another member leads, it must answer as
-// the leader. An address is left out if only this member serves its clients.
+// the leader. An address is left out if the leader does not serve its clients.
 func (l *loop) findClaimedByLeader(current reading, ips []netip.Addr) []netip.Addr {
 	ips = slices.Clone(ips)
 	if current.leaderID == l.cfg.Member.ID {
@@ -91,8 +91,7 @@ func (l *loop) findClaimedByLeader(current reading, ips []netip.Addr) []netip.Ad
 	}
 	decision := placement.Decide(clusterView, time.Now())
 	return slices.DeleteFunc(ips, func(ip netip.Addr) bool {
-		isNeededHere := decision.ServesNobody(contact.ID, ip) && !decision.ServesNobody(l.cfg.Member.ID, ip)
-		return !contact.Hint.Has(ip) || isNeededHere
+		return !contact.Hint.Has(ip) || decision.NeedsManualAddress(ip, contact.ID)
 	})
 }
 

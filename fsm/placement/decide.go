@@ -90,21 +90,26 @@ func (d Decision) IsServedByOtherLeader() bool {
 	})
 }
 
-// ServesNobody reports whether the member with this ID is known to serve no clients of ip if it has that address. The
-// log need not show it as the holder yet. A drain does not count, nor does a check that fails while HAProxy serves.
-func (d Decision) ServesNobody(id string, ip netip.Addr) bool {
-	member, _ := d.findMember(id)
-	member = member.withoutPlannedStep()
-	if member.Report != nil {
-		member.Report = new(*member.Report)
-		member.Report.Health = fsm.HealthOK
+// NeedsManualAddress reports whether the clients of ip need the entry that an operator has added on Self, although the
+// member holderID has ip too. They do if that member is known to serve nobody, unless the servers are down for both.
+// The log need not show that member as the holder yet.
+func (d Decision) NeedsManualAddress(ip netip.Addr, holderID string) bool {
+	holder, _ := d.findMember(holderID)
+	if self, _ := d.findMember(d.Self); self.hasLostAllServers() && holder.hasLostAllServers() {
+		return false
+	}
+	// A drained holder serves. So does one in FAULT, if HAProxy's statistics show no fault.
+	holder = holder.withoutPlannedStep()
+	if holder.reportedService() != nil {
+		holder.Report = new(*holder.Report)
+		holder.Report.Health = fsm.HealthOK
 	}
 	p := newPlacer(d.View, d.now)
 	return slices.ContainsFunc(d.Addresses, func(addr Address) bool {
-		if addr.Holder != id || addr.Reach.CutOff == CutOffAndMoving || addr.Reach.CutOff == CutOffAndMoved {
+		if addr.Holder != holderID || addr.Reach.CutOff == CutOffAndMoving || addr.Reach.CutOff == CutOffAndMoved {
 			addr.Reach.CutOff = "" // That is about another member.
 		}
-		return addr.IP == ip && !p.servesSomeClients(addr, member)
+		return addr.IP == ip && !p.servesSomeClients(addr, holder)
 	})
 }
 

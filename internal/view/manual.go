@@ -115,19 +115,17 @@ func (s Status) duplicateFindings() (found []Finding) {
 	return found
 }
 
-// adviseOnDuplicate returns how to take ip from all machines but one. That one is the leader, unless only a member with
-// a manual address can serve the clients.
+// adviseOnDuplicate returns how to take ip from all machines but one. That one is the leader, unless it has a fault.
 func (s Status) adviseOnDuplicate(ip Address) remedy.Advice {
 	where := "all but one of them"
 	if leader, _ := s.Member(s.Raft.Leader); slices.Contains(ip.SeenOn, leader.ID) {
-		hasByHand := func(m Member) bool { return slices.Contains(m.Manual, ip.IP) }
-		servesByHand := func(m Member) bool { return hasByHand(m) && !m.ClientsFail }
-		leaderFails := leader.ClientsFail || leader.PublicFault != ""
-		if leaderFails && !hasByHand(leader) && slices.ContainsFunc(s.Members, servesByHand) {
-			const format = "%s cannot serve the clients. Repair it, or take the address from it by stopping buoy there: %s"
-			return remedy.Advise(format, leader.ID, remedy.Command("sudo systemctl stop buoy"))
-		}
 		where = s.describeMachines(ip, leader.ID)
+		hasFault := leader.State == StateFault || leader.ClientsFail || leader.PublicFault != ""
+		if hasFault && !slices.Contains(leader.Manual, ip.IP) {
+			const format = "%s has a fault, so repair that first. " +
+				"If only %s can serve the clients, take the address from %s meanwhile, by stopping buoy there: %s"
+			return remedy.Advise(format, leader.ID, where, leader.ID, remedy.Command("sudo systemctl stop buoy"))
+		}
 	}
 	const format = "remove it on %s, and from the network configuration there: %s. " +
 		"If keepalived or another cluster has added it, stop that instead"

@@ -256,13 +256,31 @@ var manualAddresses = []history{
 		s.advance(settle)
 		s.lb(1).setFaults(haproxyDies)
 		s.wantRescueByHandToLast()
-		if remedy := s.lb(3).readStatus().Problems[0]; remedy.Command != "sudo systemctl stop buoy" {
-			s.failf("want the advice to stop buoy on lb1, got: %s", remedy.Text)
-		}
+		s.wantAdviceToStopTheLeader()
 		s.lb(1).stopDaemon(false)
 		s.advance(settle)
 		s.wantOneCarrier()
 		s.wantServed(0)
+	}},
+	{"the address is added by hand beside a holder whose nginx is dead", onShapes(ownNetwork), func(s *site) {
+		s.changeAndPropagate(func() { s.lb(1).isOther, s.lb(2).isOther = true, true })
+		s.mustRequest(fsm.RequestDrain, s.lb(2))
+		s.advance(settle)
+		s.lb(1).setFaults(haproxyDies)
+		s.wantRescueByHandToLast()
+		s.wantAdviceToStopTheLeader()
+	}},
+	{"HAProxy restarts on the member that serves by hand", onShapes(ownNetwork), func(s *site) {
+		s.mustRequest(fsm.RequestDrain, s.lb(2))
+		s.lb(1).setFaults(haproxyDies)
+		s.wantRescueByHandToLast()
+		s.lb(2).setFaults(haproxyDies)
+		s.advance(2 * time.Second)
+		s.lb(2).repair()
+		s.advance(settle)
+		if !s.checkLocked(func() bool { return s.lb(2).carries(s.ips[0]) }) {
+			s.failf("lb2 has removed the address: %s", s.describe())
+		}
 	}},
 	{"the address is added by hand beside a holder that is cut off", onShapes(ownNetwork), func(s *site) {
 		s.lb(2).setPublic(membersBanned)
@@ -311,6 +329,12 @@ func (s *site) wantRescueByHandToLast() {
 	s.advance(settle)
 	if !s.checkLocked(func() bool { return s.lb(2).carries(s.ips[0]) }) {
 		s.failf("lb2 has removed the address: %s", s.describe())
+	}
+}
+
+func (s *site) wantAdviceToStopTheLeader() {
+	if first := s.lb(3).readStatus().Problems[0]; first.Command != "sudo systemctl stop buoy" {
+		s.failf("want the advice to stop buoy on lb1, got: %s", first.Text)
 	}
 }
 
