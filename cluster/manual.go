@@ -71,7 +71,7 @@ func (l *loop) removeManualIfClaimed(current reading) {
 }
 
 // findClaimedByLeader returns those of ips that the leader in current has. If another member leads, it must answer as
-// the leader. An address is left out if the leader does not serve its clients.
+// the leader, and know of no pause. An address is left out if the leader does not serve its clients.
 func (l *loop) findClaimedByLeader(current reading, ips []netip.Addr) []netip.Addr {
 	ips = slices.Clone(ips)
 	if current.leaderID == l.cfg.Member.ID {
@@ -80,7 +80,7 @@ func (l *loop) findClaimedByLeader(current reading, ips []netip.Addr) []netip.Ad
 	ctx, cancel := context.WithTimeout(l.ctx, l.cfg.Timing.Probe())
 	defer cancel()
 	contact, err := l.cfg.Peers.Probe(ctx, current.leaderID, current.leaderAddress)
-	if err != nil || contact.LeaderID != current.leaderID {
+	if err != nil || contact.LeaderID != current.leaderID || contact.Paused {
 		return nil
 	}
 	clusterView := l.loggedView(l.readRaft())

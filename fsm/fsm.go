@@ -84,6 +84,13 @@ func (f *FSM) Name(id string) string {
 	return f.state.Members[id].Name
 }
 
+// IsPaused reports whether there is a pause.
+func (f *FSM) IsPaused() bool {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.state.Paused != nil
+}
+
 // ClusterID returns State.ClusterID.
 func (f *FSM) ClusterID() string {
 	f.mu.RLock()

@@ -251,6 +251,18 @@ var manualAddresses = []history{
 		s.wantVerdict(s.lb(3), "Clients are served by lb1", 20*time.Second)
 		s.wantOneCarrier()
 	}},
+	{"the address is added by hand before the member has learnt of the pause", onShapes(ownNetwork), func(s *site) {
+		for range 10 {
+			s.must(s.sendRequest(fsm.Request{Kind: fsm.RequestPause}))
+			s.lb(2).addByHand(s.ips...)
+			s.advance(3 * time.Second)
+			if !s.checkLocked(func() bool { return s.lb(2).hasByHand(s.ips[0]) }) {
+				s.failf("lb2 has removed the address during the pause")
+			}
+			s.must(s.sendRequest(fsm.Request{Kind: fsm.RequestResume}))
+			s.advance(5100 * time.Millisecond) // Each round begins at another time between two reads of the hint.
+		}
+	}},
 	{"the address is added by hand beside a holder whose HAProxy is dead", onShapes(ownNetwork), func(s *site) {
 		s.lb(2).setFaults(func(f *faults) { f.requiredCheck = true })
 		s.advance(settle)
