@@ -55,8 +55,12 @@ func (s *site) wantKeptFor(duration time.Duration) {
 	s.wantWait(fsm.ReasonStandbysFail, 0)
 	status := s.status()
 	namesHolder := func(f view.Finding) bool { return f.Code == view.Unanswered && f.Member == "lb1" }
+	verdict := "served by lb1"
+	if status.Addresses[0].IsUnconfirmed { // The leader has lost the API with its link.
+		verdict = "seem to be served: " + s.ips[0].String() + " was last seen on lb1"
+	}
 	if status.Health != view.HealthWarning || !slices.ContainsFunc(status.Problems, namesHolder) ||
-		!strings.Contains(status.Verdict(), "served by lb1") {
+		!strings.Contains(status.Verdict(), verdict) {
 		s.failf("want a warning about lb1, which serves: %s: %s", status.Verdict(), s.describe())
 	}
 }
