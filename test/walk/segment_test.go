@@ -192,9 +192,11 @@ func (s segment) RemoveManual(ips ...netip.Addr) error {
 }
 
 func (s segment) Announce(ips ...netip.Addr) {
-	for _, ip := range ips {
-		if s.checkLocked(func() bool { return s.carries(ip) && !s.hasByHand(ip) && !s.keeps(ip) }) {
-			s.moveByHand(ip, s.machine) // The router follows, and no claim was made.
+	s.locked(func() {
+		for _, ip := range ips {
+			if s.carries(ip) && !s.hasByHand(ip) && !s.keeps(ip) {
+				s.redirect(ip, s.machine)
+			}
 		}
-	}
+	})
 }
