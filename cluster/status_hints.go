@@ -83,7 +83,8 @@ func (b statusBuilder) canNobodyWrite(addr view.Address) bool {
 	return !b.decision.CanAnyWrite() || (known.failsForAll && (isLasting || addr.FollowsHint()))
 }
 
-// listVerdicts returns the verdict for each address of status. Where a hint has named the holder, it judges that member.
+// listVerdicts returns the verdict for each address of status. Where a hint has named the holder, it judges that
+// member.
 func (b statusBuilder) listVerdicts(status view.Status) []placement.Verdict {
 	verdicts := slices.Clone(b.decision.Verdicts)
 	for i, addr := range status.Addresses {

@@ -27,7 +27,7 @@ func (s *Status) NoteUnconfirmed(ip *Address) {
 	}
 }
 
-// FollowsHint reports whether only a hint says that the Holder has ip, and no longer the member on which it was last seen.
+// FollowsHint reports whether a hint has named the Holder of ip in place of the member on which ip was last seen.
 func (ip Address) FollowsHint() bool { return ip.LastHolder != nil }
 
 // IsLastHolder reports whether m has an address if no hint counts.
@@ -79,9 +79,10 @@ func (s Status) departedAddressFindings() (found []Finding) {
 		}
 		if len(unknown) > 0 {
 			const format = "%s has left %s, according to the metadata there, and may be on %s"
-			f := NewFinding(Unheld, fmt.Sprintf(format, ip.IP, ip.Holder, joinNames(unknown, "or"))).Because(causeDeparted)
+			fact := fmt.Sprintf(format, ip.IP, ip.Holder, joinNames(unknown, "or"))
+			f := NewFinding(Unheld, fact).Because(causeDeparted)
 			f.IsUncertain = true
-			const advice = "look in the cloud's console, and move it there only if it is not on a working balancer"
+			const advice = "look in the cloud's console. If the address is not on a working balancer, point it at one"
 			found = append(found, f.At(ip.IP).Advise(advice))
 		}
 	}
