@@ -79,6 +79,11 @@ func (k Keepalived) writeConfig(b *Balancer) error {
 	}
 	if network := b.world.opts.Public; network == Hetzner || network == Layer2 {
 		node.Address = FloatingIP.String() + "/32 dev pub"
+		for _, ip := range b.world.opts.floatingIPs()[1:] {
+			if network == Layer2 && ip.Is4() {
+				node.Excluded = append(node.Excluded, ip.String()+"/32 dev pub")
+			}
+		}
 	}
 	switch k.Check {
 	case ByKernel:

@@ -17,8 +17,9 @@ type KeepalivedNode struct {
 	Priority  int
 	Private   netip.Addr
 	Peers     []netip.Addr
-	Address   string // the virtual address
-	NoCloud   bool   // leaves out the script assign
+	Address   string   // the virtual address
+	Excluded  []string // further virtual addresses, which the adverts do not name
+	NoCloud   bool     // leaves out the script assign
 	// Script checks HAProxy every Interval seconds. Without a Script, keepalived tracks Process, if that is set.
 	Script, Process string
 	Interval        int
@@ -85,6 +86,11 @@ vrrp_instance VI_1 {
   virtual_ipaddress {
     {{.Address}}
   }
+{{- with .Excluded}}
+  virtual_ipaddress_excluded {
+{{range .}}    {{.}}
+{{end}}  }
+{{- end}}
 {{- if .TracksPublicLink}}
   track_interface {
     pub

@@ -17,7 +17,14 @@ const (
 
 // onSite starts a site without clients, and calls measure while it runs.
 func (l *runner) onSite(ctx context.Context, network lab.Network, setup Setup, measure func(*site) error) error {
-	s, err := l.newSite(ctx, network, setup, false)
+	return l.onSiteOf(ctx, network, setup, false, measure)
+}
+
+// onSiteOf is onSite for a site that runs buoy or keepalived.
+func (l *runner) onSiteOf(
+	ctx context.Context, network lab.Network, setup Setup, keepalived bool, measure func(*site) error,
+) error {
+	s, err := l.newSite(ctx, network, setup, keepalived)
 	if err != nil {
 		return err
 	}

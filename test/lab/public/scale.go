@@ -25,14 +25,15 @@ const (
 )
 
 // ScaleFigures are the names of what MeasureScale measures, in its order.
-var ScaleFigures = []string{"api", "addresses", "connections", "ports"}
+var ScaleFigures = []string{"api", "addresses", "layer2", "connections", "ports"}
 
 // MeasureScale measures the named figures of large sites and of a dead address of the API, or all without names. The error lists the
 // goals that are missed. The large site of the figure "ports" has to stay in one term for the time calm.
 func (l *runner) MeasureScale(ctx context.Context, names []string, calm time.Duration) (err error) {
 	measures := map[string]func(context.Context) error{
 		"api": l.measureDeadAPI, "addresses": l.measureManyAddresses, "connections": l.measureManyConnections,
-		"ports": func(ctx context.Context) error { return l.measureManyPorts(ctx, calm) },
+		"layer2": l.measureLayer2,
+		"ports":  func(ctx context.Context) error { return l.measureManyPorts(ctx, calm) },
 	}
 	if len(names) == 0 {
 		names = ScaleFigures

@@ -58,8 +58,12 @@ type Setup struct {
 type Size struct {
 	Machines   int // 9 at most
 	IPv4, IPv6 int // floating IPs, which are spread if there are several of one family
+	OnSegment  int // floating IPs on an own network; all but the first are from benchmarkNetwork
 	Ports      int
 }
+
+// benchmarkNetwork is reserved for benchmarks (RFC 2544).
+var benchmarkNetwork = netip.MustParsePrefix("198.18.0.0/15")
 
 // options returns the options of the world for this setup, without its programs.
 func (s Setup) options(network lab.Network) lab.Options {
@@ -90,6 +94,7 @@ func (s Setup) addresses() (all []netip.Addr) {
 		}
 	}
 	add(lab.FloatingIP, max(s.Size.IPv4, 1))
+	add(benchmarkNetwork.Addr().Next(), s.Size.OnSegment-1)
 	if s.IPv6 {
 		add(lab.FloatingIPv6, max(s.Size.IPv6, 1))
 	}

@@ -57,6 +57,8 @@ func (l *runner) newSite(ctx context.Context, network lab.Network, setup Setup, 
 	switch {
 	case keepalived && setup.Pair:
 		system = usualKeepalived
+	case keepalived && setup.Size.OnSegment > 0:
+		system, o.Priorities = lab.Tuned, nil
 	case keepalived:
 		system, o.Priorities = tunedKeepalived, []int{150, 130, 140} // buoy's order among equals
 	case setup.Bridge:
@@ -67,6 +69,10 @@ func (l *runner) newSite(ctx context.Context, network lab.Network, setup Setup, 
 	}
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	s.Client.Target, s.Client.Timeout = netip.AddrPortFrom(o.FloatingIPs[len(o.FloatingIPs)-1], clientPort), requestTimeout
+	if setup.Size.OnSegment > 1 {
+		s.check(s.Shell(s.Router, "ip route add %s dev pub", benchmarkNetwork))
+		s.check(s.Shell(s.Internet, "ip route add %s via 198.51.100.1", benchmarkNetwork))
+	}
 	s.onAll(func(b *lab.Balancer) { s.servers[b.Private] = &server{} })
 	if setup.Older != 0 {
 		s.lb(setup.Older).SwitchBuild()
