@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -401,4 +402,23 @@ func kindsOf(p Provider) int {
 		}
 	}
 	return n
+}
+
+func TestLimitOfFloatingIPs(t *testing.T) {
+	parse := func(count int) error {
+		var ips []string
+		for i := range count {
+			ips = append(ips, fmt.Sprintf("10.1.%d.%d", i/256, i%256))
+		}
+		text := with("floating_ips: [" + strings.Join(ips, ", ") + "]")
+		_, err := parseText(t, strings.Replace(text, providersOf["digitalocean"], providersOf["layer2"], 1))
+		return err
+	}
+	if err := parse(256); err != nil {
+		t.Error(err)
+	}
+	const want = "floating_ips: found 257 addresses; allowed: at most 256; give the others a cluster of their own"
+	if err := parse(257); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("%v, want %s", err, want)
+	}
 }

@@ -229,6 +229,8 @@ func (s *section) validateFloatingIPs(c *Config) {
 	v4 := len(slices.DeleteFunc(slices.Clone(c.FloatingIPs), netip.Addr.Is6))
 	v6 := len(c.FloatingIPs) - v4
 	switch cloud := clouds.Of(c.Provider.Kind); {
+	case len(c.FloatingIPs) > limits.MaxFloatingIPs:
+		s.addProblem(s.findKeyPosition("floating_ips"), "floating_ips: %s", DescribeTooManyIPs(len(c.FloatingIPs)))
 	case cloud.OnlyIPv4 && v6 > 0:
 		s.addProblem(findPosition(s.entries["floating_ips"].value), "floating_ips: found an IPv6 address; allowed with provider %s: only IPv4; remove it", cloud.Name)
 	case !c.Spread && cloud.MaxPerInstance == 1 && max(v4, v6) > 1:
@@ -240,6 +242,12 @@ func (s *section) validateFloatingIPs(c *Config) {
 	case len(c.FloatingIPs) == 1:
 		s.addWarning(s.findKeyPosition("spread"), "", "spread has no effect with one address in floating_ips")
 	}
+}
+
+// DescribeTooManyIPs returns the error's text for count floating IPs, if that is more than a cluster may have.
+func DescribeTooManyIPs(count int) string {
+	return fmt.Sprintf("found %d addresses; allowed: at most %d; give the others a cluster of their own",
+		count, limits.MaxFloatingIPs)
 }
 
 func (s *section) readFloatingIPs() []netip.Addr {

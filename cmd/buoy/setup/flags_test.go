@@ -236,3 +236,11 @@ func TestTimeoutSaysWhatSetupWaitedFor(t *testing.T) {
 		wantTexts(t, err.Error(), "timed out after 1m0s waiting for the daemon to answer", "journalctl")
 	})
 }
+
+func TestTooManyAddressesAreRefused(t *testing.T) {
+	var o Options
+	for ip := netip.MustParseAddr("10.114.1.0"); len(o.IPs) < 257; ip = ip.Next() {
+		o.IPs = append(o.IPs, ip)
+	}
+	newFakeMachine(t).fails(o, "", "--ip: found 257 addresses; allowed: at most 256")
+}

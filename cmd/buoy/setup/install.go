@@ -11,6 +11,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/cmd/buoy/prompt"
+	"github.com/buoy-lb/buoy/internal/limits"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -60,6 +61,9 @@ var errNothingChanged = errors.New("nothing was changed")
 
 // Run makes this machine a member. If it is a member already, Run offers the repairs that it needs.
 func (s *Setup) Run(ctx context.Context) error {
+	if len(s.IPs) > limits.MaxFloatingIPs {
+		return fmt.Errorf("--ip: %s", config.DescribeTooManyIPs(len(s.IPs)))
+	}
 	m, err := s.gatherFacts(ctx)
 	if err != nil {
 		return err

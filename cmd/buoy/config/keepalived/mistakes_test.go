@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -141,4 +142,22 @@ func FuzzConvert(f *testing.F) {
 			valid(t, r.YAML)
 		}
 	})
+}
+
+func TestLimitOfAddresses(t *testing.T) {
+	convert := func(count int) error {
+		text := "\nvrrp_instance V {\ninterface eth0\nvirtual_ipaddress {\n"
+		for i := range count {
+			text += fmt.Sprintf("10.1.%d.%d\n", i/256, i%256)
+		}
+		_, err := Convert(writeConf(t, text+"}\n}\n"), Options{Host: "lb1"})
+		return err
+	}
+	if err := convert(256); err != nil {
+		t.Error(err)
+	}
+	const want = "keepalived.conf:2: vrrp_instance: found 257 addresses; allowed: at most 256"
+	if err := convert(257); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("%v, want %s", err, want)
+	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/internal/limits"
 	"github.com/buoy-lb/buoy/internal/vrrpconf"
 )
 
@@ -93,6 +94,9 @@ func (c *conversion) explainPrefix(a virtualAddress, iface string) {
 
 // writeFloatingIPs writes the addresses, or a placeholder if ips is empty.
 func (c *conversion) writeFloatingIPs(ips []netip.Addr, comment string) {
+	if len(ips) > limits.MaxFloatingIPs {
+		c.recordError(c.members[0], "%s", config.DescribeTooManyIPs(len(ips)))
+	}
 	var list []string
 	for _, a := range ips {
 		list = append(list, formatIP(a, false))
