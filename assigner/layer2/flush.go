@@ -58,9 +58,9 @@ func (f *flushTimer) noteAddresses(index int, list []netlink.Addr) (isWaiting bo
 // choosePlacement returns where ip is to be added, if the interface with this index is usable. It starts the wait for a
 // flushed interface if that has not begun. If mayShare is set, a foreign entry for ip there counts as keepalived's.
 func (l *link) choosePlacement(index int, ip netip.Addr, mayShare bool) placement {
-	list, _ := l.listAddresses() // After an error, the interface counts as flushed.
-	isWaiting := l.flush.noteAddresses(index, list)
-	entry := findEntry(list, index, ip)
+	list, _ := l.listRecent(ip) // After an error, the interface counts as flushed.
+	isWaiting := l.flush.noteAddresses(index, list.foreign)
+	entry := findEntry(list.byIP[ip], index, ip)
 	switch {
 	case entry != nil && mayShare && isForeign(*entry):
 		return sharedOnLoopback
@@ -91,7 +91,10 @@ func (l *link) hasLostAddress(index int, ip netip.Addr) bool {
 			return false
 		}
 	}
-	list, err := l.listAddresses()
+	if found, err := l.findAddress(ip); err == nil && findEntry(found, index, ip) == nil {
+		return true
+	}
+	list, err := l.listAddresses() // A flush may be more recent than the shared list.
 	return err == nil && findEntry(list, index, ip) == nil
 }
 

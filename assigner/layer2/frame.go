@@ -71,12 +71,13 @@ func buildProbeTo(to, mac net.HardwareAddr, source, ip netip.Addr) []byte {
 	return frame
 }
 
-// parseAnswer returns the sender's MAC address, and reports whether the received frame says that the sender has ip.
-func parseAnswer(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
-	if ip.Is6() {
-		return parseNDAnswer(frame, ip)
+// parseAnswer reports whether a received frame says that its sender has an address. It returns that address, and the
+// sender's MAC address.
+func parseAnswer(frame []byte) (ip netip.Addr, from net.HardwareAddr, isAnswer bool) {
+	if ip, from, isAnswer = parseARPAnswer(frame); isAnswer {
+		return ip, from, true
 	}
-	return parseARPAnswer(frame, ip)
+	return parseNDAnswer(frame)
 }
 
 // buildEthernetHeader returns the header of an Ethernet frame, with capacity for size more bytes.
@@ -99,13 +100,11 @@ func buildARP(op uint16, senderMAC net.HardwareAddr, sender netip.Addr, targetMA
 }
 
 // parseARPAnswer is parseAnswer for IPv4. It accepts requests and replies alike.
-func parseARPAnswer(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
+func parseARPAnswer(frame []byte) (netip.Addr, net.HardwareAddr, bool) {
 	if len(frame) < etherLen+arpLen || !bytes.Equal(frame[12:20], []byte{8, 6, 0, 1, 8, 0, 6, 4}) {
-		return nil, false
+		return netip.Addr{}, nil, false
 	}
-	mac := net.HardwareAddr(frame[22:28])
-	sender := netip.AddrFrom4([4]byte(frame[28:32]))
-	return mac, sender == ip
+	return netip.AddrFrom4([4]byte(frame[28:32])), frame[22:28], true
 }
 
 // isARPRequest reports whether a frame that parseAnswer has accepted is an ARP request.
@@ -135,18 +134,18 @@ func buildND(mac net.HardwareAddr, src, dst netip.Addr, kind byte, flags uint32,
 }
 
 // parseNDAnswer is parseAnswer for IPv6. It ignores the checksum, which a frame from the same machine does not have yet.
-func parseNDAnswer(frame []byte, ip netip.Addr) (net.HardwareAddr, bool) {
+func parseNDAnswer(frame []byte) (netip.Addr, net.HardwareAddr, bool) {
 	const body = etherLen + ipv6Len
 	if len(frame) < body+24 || binary.BigEndian.Uint16(frame[12:]) != etherIPv6 ||
 		frame[etherLen+6] != protocolICMPv6 || frame[etherLen+7] != neighborHopLimit ||
-		frame[body] != neighborAdvertisement || frame[body+1] != 0 ||
-		netip.AddrFrom16([16]byte(frame[body+8:body+24])) != ip {
-		return nil, false
+		frame[body] != neighborAdvertisement || frame[body+1] != 0 {
+		return netip.Addr{}, nil, false
 	}
+	ip := netip.AddrFrom16([16]byte(frame[body+8 : body+24]))
 	if o := frame[body+24:]; len(o) >= 8 && o[0] == targetLinkLayer && o[1] == 1 {
-		return net.HardwareAddr(o[2:8]), true
+		return ip, o[2:8], true
 	}
-	return net.HardwareAddr(frame[6:12]), true
+	return ip, frame[6:12], true
 }
 
 // solicitedNodeGroup returns the solicited-node multicast group of ip (RFC 4291, section 2.7.1).

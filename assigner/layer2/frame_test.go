@@ -103,7 +103,8 @@ func TestAnswers(t *testing.T) {
 		"advertisement, wrong link type": {changed(advert, 12, 8), ip6, ""},
 		"nothing":                        {nil, ip6, ""},
 	} {
-		mac, ok := parseAnswer(c.frame, c.ip)
+		ip, mac, ok := parseAnswer(c.frame)
+		ok = ok && ip == c.ip
 		if ok != (c.want != "") || (ok && mac.String() != c.want) {
 			t.Errorf("%s: %v, %v; want %q", name, mac, ok, c.want)
 		}
@@ -115,10 +116,8 @@ func FuzzAnswer(f *testing.F) {
 		f.Add(frame)
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) {
-		for _, ip := range []netip.Addr{ip4, ip6} {
-			if mac, ok := parseAnswer(frame, ip); ok && len(mac) != 6 {
-				t.Errorf("MAC address %v", mac)
-			}
+		if ip, mac, ok := parseAnswer(frame); ok && (len(mac) != 6 || !ip.IsValid()) {
+			t.Errorf("%v at the MAC address %v", ip, mac)
 		}
 	})
 }

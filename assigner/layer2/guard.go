@@ -78,7 +78,11 @@ func (g *Guard) routerOf(ip netip.Addr) router {
 }
 
 // IsKept implements cluster.Guard.
-func (g *Guard) IsKept(ip netip.Addr) bool { return slices.Contains(g.listKept(), ip.Unmap()) }
+func (g *Guard) IsKept(ip netip.Addr) bool {
+	g.provider.mu.Lock()
+	defer g.provider.mu.Unlock()
+	return g.provider.isKept(ip.Unmap())
+}
 
 // listKept returns the kept addresses in a fixed order.
 func (g *Guard) listKept() (kept []netip.Addr) {
@@ -142,16 +146,16 @@ func (g *Guard) watch(ctx context.Context) error {
 	}
 
 	unanswered := map[netip.Addr]int{} // by the router's address
-	kept := g.listKept()
+	kept, ownCards := g.listKept(), sync.OnceValue(listOwnCards)
 	nextRound := time.After(0)
 	for round := 0; ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case frame := <-frames:
-			g.handleFrame(frame, kept, unanswered)
+			g.handleFrame(frame, kept, ownCards, unanswered)
 		case <-nextRound:
-			kept = g.listKept()
+			kept, ownCards = g.listKept(), sync.OnceValue(listOwnCards)
 			if len(kept) == 0 {
 				return nil
 			}
@@ -185,17 +189,17 @@ func readFrames(ctx context.Context, conn *os.File, frames chan<- []byte) {
 }
 
 // handleFrame gives up the address that another machine has according to frame, and notes an answer of a router.
-func (g *Guard) handleFrame(frame []byte, kept []netip.Addr, unanswered map[netip.Addr]int) {
-	for _, ip := range kept {
-		if from, isAnswer := parseAnswer(frame, ip); isAnswer && !isOwnMAC(from) {
-			g.giveUp(ip, fmt.Errorf("the machine %s has it", from))
-		}
+func (g *Guard) handleFrame(frame []byte, kept []netip.Addr, ownCards func() cards, unanswered map[netip.Addr]int) {
+	ip, from, isAnswer := parseAnswer(frame)
+	if !isAnswer {
+		return
 	}
-	for routerIP := range unanswered {
-		// A request does not show that the router hears this machine.
-		if _, isFromRouter := parseAnswer(frame, routerIP); isFromRouter && !isARPRequest(frame) {
-			unanswered[routerIP] = 0
-		}
+	if _, isKept := slices.BinarySearchFunc(kept, ip, netip.Addr.Compare); isKept && !ownCards().have(from) {
+		g.giveUp(ip, fmt.Errorf("the machine %s has it", from))
+	}
+	// A request does not show that the router hears this machine.
+	if _, isFromRouter := unanswered[ip]; isFromRouter && !isARPRequest(frame) {
+		unanswered[ip] = 0
 	}
 }
 

@@ -171,7 +171,7 @@ func TestGuardIsQuiet(t *testing.T) {
 		t.Errorf("%d broadcasts in %.1f s", len(frames), seconds)
 	}
 	for _, ip := range ips {
-		isAnnouncement := func(frame []byte) bool { _, says := parseAnswer(frame, ip); return says }
+		isAnnouncement := func(frame []byte) bool { named, _, _ := parseAnswer(frame); return named == ip }
 		if !s.lb1.has(t, ip) || slices.ContainsFunc(frames, isAnnouncement) {
 			t.Errorf("%s is gone, or is announced", ip)
 		}
@@ -231,7 +231,7 @@ func TestRequestOfTheRouterIsNoAnswer(t *testing.T) {
 	mac := net.HardwareAddr{2, 0, 0, 0, 0, 1}
 	for op, want := range map[uint16]int{arpRequest: 3, arpReply: 0} {
 		unanswered := map[netip.Addr]int{router4: 3}
-		new(Guard).handleFrame(buildARP(op, mac, router4, noMAC, ip4), []netip.Addr{ip4}, unanswered)
+		new(Guard).handleFrame(buildARP(op, mac, router4, noMAC, ip4), []netip.Addr{ip4}, listOwnCards, unanswered)
 		if unanswered[router4] != want {
 			t.Errorf("after the operation %d, %d probes are unanswered", op, unanswered[router4])
 		}

@@ -133,8 +133,8 @@ func (l *link) isOwnAddress(entry netlink.Addr) bool {
 
 // isManual reports whether ip is a manual address of the interface with this index.
 func (l *link) isManual(index int, ip netip.Addr) bool {
-	list, _ := l.listAddresses() // After an error, none is found.
-	return len(l.findManualEntries(index, list, []netip.Addr{ip})) > 0
+	list, _ := l.listRecent(ip) // After an error, none is found.
+	return len(l.findManualEntries(index, list.foreign, []netip.Addr{ip})) > 0
 }
 
 // hasOnlyManualEntry reports whether ListManual has ip, and the interface with this index has that entry but none of

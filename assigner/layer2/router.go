@@ -99,10 +99,10 @@ func (l *link) testGateway(ctx context.Context, gateway netip.Addr, floatingIPs 
 			"make sure that the router runs, and that no filter or port security drops ARP from 0.0.0.0. "+
 				"Otherwise turn keep_without_majority off")
 	}
-	mac, err := probeAddress(ctx, attrs, source, gateway, nil)
+	mac, err := l.probeAddress(ctx, attrs, source, gateway, nil)
 	if mac != nil {
 		var again net.HardwareAddr
-		if again, err = probeAddress(ctx, attrs, source, gateway, mac); again != nil {
+		if again, err = l.probeAddress(ctx, attrs, source, gateway, mac); again != nil {
 			return router{gateway, mac}, nil
 		}
 	}
@@ -122,7 +122,7 @@ func (l *link) checkMayProbe(
 	if !own.IsValid() {
 		return err
 	}
-	if mac, err := probeAddress(ctx, attrs, own, gateway, nil); mac == nil {
+	if mac, err := l.probeAddress(ctx, attrs, own, gateway, nil); mac == nil {
 		return cmp.Or(err, l.newSilentRouterError(gateway))
 	}
 	return nil

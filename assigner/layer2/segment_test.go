@@ -315,7 +315,7 @@ func (h *host) listen(t *testing.T, ip netip.Addr, f func(mac string)) {
 			if err != nil {
 				return
 			}
-			if mac, ok := parseAnswer(frame[:n], ip); ok {
+			if named, mac, _ := parseAnswer(frame[:n]); named == ip {
 				f(mac.String())
 			}
 		}

@@ -20,11 +20,11 @@ const ListPath = "/etc/buoy/keepalived-ips"
 // KeepalivedRuns reports whether keepalived runs on this machine.
 func KeepalivedRuns() bool { return len(FindRunning("")) > 0 }
 
-// KeepalivedManages reports whether keepalived runs, and may move ip.
-func KeepalivedManages(ip netip.Addr) bool { return mayAnyMove("", FindRunning(""), ip) }
+// FindManaged looks at the running keepaliveds, and returns a function that reports whether they may move an address.
+func FindManaged() func(netip.Addr) bool { return findMoved("", FindRunning("")) }
 
-// KeepalivedMayAdd reports whether keepalived may move ip, now or when it has been started again.
-func KeepalivedMayAdd(ip netip.Addr) bool { return mayAnyMove("", findRunningOrEnabled(""), ip) }
+// FindAddable is like FindManaged, but also counts a keepalived that is enabled, and so may be started again.
+func FindAddable() func(netip.Addr) bool { return findMoved("", findRunningOrEnabled("")) }
 
 // DropPossiblyManaged returns those of ips that no running keepalived can be moving. It returns none while a keepalived
 // runs whose configuration this process cannot read completely, or which has changed since that keepalived started.
@@ -42,10 +42,16 @@ func dropPossiblyManaged(root string, ips []netip.Addr) []netip.Addr {
 	return ips
 }
 
-// mayAnyMove reports whether one of all may move ip. Setup's list counts until the daemon has understood a newer configuration, because
-// the daemon must start wherever setup has accepted the configuration.
-func mayAnyMove(root string, all []Keepalived, ip netip.Addr) bool {
-	return slices.ContainsFunc(all, func(k Keepalived) bool { return k.readConfig(root).mayMove(readList(root))(ip) })
+// findMoved returns a function that reports whether one of all may move an address. Setup's list counts until the daemon
+// has understood a newer configuration, because the daemon must start wherever setup has accepted the configuration.
+func findMoved(root string, all []Keepalived) func(netip.Addr) bool {
+	var tests []func(netip.Addr) bool
+	for _, k := range all {
+		tests = append(tests, k.readConfig(root).mayMove(readList(root)))
+	}
+	return func(ip netip.Addr) bool {
+		return slices.ContainsFunc(tests, func(mayMove func(netip.Addr) bool) bool { return mayMove(ip) })
+	}
 }
 
 // mayMove returns the function that reports whether a keepalived with the configuration m may move an address.

@@ -66,7 +66,7 @@ const (
 // judge returns whether there is a warning, and whether the daemon leaves the address to keepalived.
 func (m *machine) judge() (warns, yields bool) {
 	_, warns = FindCompetitor(m.root, []netip.Addr{floatingIP})
-	return warns, mayAnyMove(m.root, findRunningOrEnabled(m.root), floatingIP)
+	return warns, findMoved(m.root, findRunningOrEnabled(m.root))(floatingIP)
 }
 
 func TestConfigurationAndList(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/layer2"
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -41,16 +43,11 @@ func (s *Setup) planLayer2(ctx context.Context, m *machineFacts) (*plan, error) 
 // network has. If the answer is the code of another balancer, it sets s.code and returns no address. The code is visible
 // while it is typed, which is acceptable because it works only once.
 func (s *Setup) chooseFreeAddresses(ctx context.Context, m *machineFacts, iface string, network netip.Prefix) ([]netip.Addr, error) {
-	for _, ip := range s.IPs {
+	if len(s.IPs) > 0 {
 		if err := s.confirmLayer2(ctx, m); err != nil {
 			return nil, err
 		}
-		if err := s.checkFree(ctx, iface, network, ip); err != nil {
-			return nil, err
-		}
-	}
-	if len(s.IPs) > 0 {
-		return s.IPs, nil
+		return s.IPs, s.checkFree(ctx, iface, network, s.IPs...)
 	}
 	if !m.inCloud {
 		s.printText("No cloud detected: there is no metadata service at 169.254.169.254.")
@@ -103,42 +100,64 @@ func (s *Setup) confirmLayer2(ctx context.Context, m *machineFacts) (err error) 
 	return err
 }
 
-// checkFree returns an error if ip is not a usable address of the network, or if another machine answers for it. --take-over
-// allows an address for which a machine answers.
-func (s *Setup) checkFree(ctx context.Context, iface string, network netip.Prefix, ip netip.Addr) error {
-	switch {
-	case !network.Contains(ip):
-		return fmt.Errorf("%s is not in %s", ip, network.Masked())
-	case ip == network.Addr():
-		return fmt.Errorf("%s is this machine's own address, and the balancers share another one", ip)
-	case ip == network.Masked().Addr() || !network.Contains(ip.Next()):
-		return fmt.Errorf("%s stands for the whole network, and no machine can have it", ip)
+// checkFree returns an error if one of ips is not a usable address of the network, or if another machine answers for
+// it. --take-over allows an address for which a machine answers.
+func (s *Setup) checkFree(ctx context.Context, iface string, network netip.Prefix, ips ...netip.Addr) error {
+	for _, ip := range ips {
+		switch {
+		case !network.Contains(ip):
+			return fmt.Errorf("%s is not in %s", ip, network.Masked())
+		case ip == network.Addr():
+			return fmt.Errorf("%s is this machine's own address, and the balancers share another one", ip)
+		case ip == network.Masked().Addr() || !network.Contains(ip.Next()):
+			return fmt.Errorf("%s stands for the whole network, and no machine can have it", ip)
+		}
 	}
-	stopNotice := s.printIfSlow("checking that %s is not in use", ip)
-	mac, holder, err := s.Machine.findHolder(ctx, iface, ip)
+	stopNotice := s.printIfSlow("checking that no other machine answers for the floating IP")
+	taken, err := s.Machine.findTaken(ctx, iface, ips)
 	stopNotice()
-	if err != nil || mac == "" || s.TakeOver {
+	if err != nil || taken.mac == "" || s.TakeOver {
 		return err
 	}
-	if err := s.checkHolderRunsNoBuoy(ctx, ip, holder); err != nil {
+	if err := s.checkHolderRunsNoBuoy(ctx, taken.ip, taken.holder); err != nil {
 		return err
 	}
-	return adviseOnTaken(fmt.Errorf("%s is taken: %s answers for it", ip, mac))
+	return adviseOnTaken(fmt.Errorf("%s is taken: %s answers for it", taken.ip, taken.mac))
 }
 
-// findHolderOnLink returns the machine that answers for ip on the interface's network. mac is "" if no machine answers.
-func findHolderOnLink(ctx context.Context, iface string, ip netip.Addr) (mac string, holder assigner.Instance, err error) {
-	p, err := layer2.New(layer2.Options{Interface: iface, IPs: []netip.Addr{ip}})
+// takenAddress is an address for which another machine answers.
+type takenAddress struct {
+	ip     netip.Addr
+	mac    string
+	holder assigner.Instance
+}
+
+// findTakenOnLink returns the first of ips for which a machine on the interface's network answers, or the zero value.
+// It asks for all at once, because it takes a while to be sure that nobody answers.
+func findTakenOnLink(ctx context.Context, iface string, ips []netip.Addr) (takenAddress, error) {
+	p, err := layer2.New(layer2.Options{Interface: iface, IPs: ips})
 	if err != nil {
-		return "", holder, err
+		return takenAddress{}, err
 	}
 	defer p.Close()
-	h, err := p.Holder(ctx, ip)
-	if err != nil || h.Instance == "" {
-		return "", holder, err
+	holdings := make([]assigner.Holding, len(ips))
+	var all errgroup.Group
+	for i, ip := range ips {
+		all.Go(func() (err error) {
+			holdings[i], err = p.Holder(ctx, ip)
+			return err
+		})
 	}
-	holder, _ = p.Instance(ctx, h.Instance) // After an error, the holder's addresses stay unknown.
-	return h.Instance, holder, nil
+	if err := all.Wait(); err != nil {
+		return takenAddress{}, err
+	}
+	for i, holding := range holdings {
+		if holding.Instance != "" {
+			holder, _ := p.Instance(ctx, holding.Instance) // After an error, the holder's addresses stay unknown.
+			return takenAddress{ips[i], holding.Instance, holder}, nil
+		}
+	}
+	return takenAddress{}, nil
 }
 
 // canKeepOnLink reports whether a router on the interface answers the probe on which keep_without_majority depends.

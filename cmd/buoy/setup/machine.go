@@ -60,7 +60,7 @@ type Machine struct {
 
 	findCloud     func(ctx context.Context) (cloud clouds.Cloud, place assigner.Place, answers bool)
 	findInterface func(own netip.Addr) (name string, network netip.Prefix, err error)
-	findHolder    func(ctx context.Context, iface string, ip netip.Addr) (mac string, holder assigner.Instance, err error)
+	findTaken     func(ctx context.Context, iface string, ips []netip.Addr) (takenAddress, error)
 	listAddresses func(iface string) (addresses []netip.Prefix, exists bool)
 	canKeep       func(ctx context.Context, iface string, ips []netip.Addr) bool // whether keep_without_majority would work
 	findFirewall  func() hostcheck.Firewall
@@ -73,7 +73,7 @@ func ThisMachine() Machine {
 		findDaemonUID: findDaemonUID, systemctl: runSystemctl, unitDir: "/etc/systemd/system", runDoctor: runDoctor, runRecover: runRecover,
 		findHAProxy: findRunningHAProxy, explainStart: haproxycfg.ExplainFailedStart, canDaemonOpen: canDaemonOpen, canDaemonRead: canDaemonRead,
 		findCloud:     func(ctx context.Context) (clouds.Cloud, assigner.Place, bool) { return wiring.FindCloud(ctx, "") },
-		findInterface: findInterface, findHolder: findHolderOnLink, checkListen: peernet.CheckListen,
+		findInterface: findInterface, findTaken: findTakenOnLink, checkListen: peernet.CheckListen,
 		findKeepaliveds: func() []vrrp.Keepalived { return vrrp.FindRunning("") },
 		listAddresses:   listAddresses, canKeep: canKeepOnLink, findFirewall: hostcheck.FindFirewall,
 		unitMentions: unitMentions, credentialDir: "/run/credentials/buoy.service",

@@ -288,8 +288,8 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 			return f.kind, f.place, f.inCloud
 		},
 		findInterface: func(own netip.Addr) (string, netip.Prefix, error) { return "eth0", netip.PrefixFrom(own, 24), nil },
-		findHolder: func(context.Context, string, netip.Addr) (string, assigner.Instance, error) {
-			return "", assigner.Instance{}, nil
+		findTaken: func(context.Context, string, []netip.Addr) (takenAddress, error) {
+			return takenAddress{}, nil
 		},
 		listAddresses:   func(string) ([]netip.Prefix, bool) { return f.addresses, true },
 		findKeepaliveds: func() []vrrp.Keepalived { return f.keepaliveds },
