@@ -1,10 +1,14 @@
 package cluster
 
-import "context"
+import (
+	"context"
+	"net/netip"
+)
 
 // claimerCall is one call of the Claimer for an address: a claim, or a verification. It runs in a goroutine of its own,
 // because the loop never waits.
 type claimerCall struct {
+	ip   netip.Addr
 	addr *address
 	to   string       // ID of the member that is to get the address; "" if the call only verifies
 	lead *leaderState // of the term in which the call began
@@ -16,12 +20,13 @@ type claimerCall struct {
 	sent                 bool // the request for the move may have left this machine; only the loop uses this field
 }
 
-// beginCall returns a new call for addr, and records that it is under way. to is "" if the call only verifies. The
+// beginCall returns a new call for ip, and records that it is under way. to is "" if the call only verifies. The
 // caller starts the goroutine, which must end with endCall.
-func (l *loop) beginCall(addr *address, to string) *claimerCall {
+func (l *loop) beginCall(ip netip.Addr, to string) *claimerCall {
+	addr := l.lead.addresses[ip]
 	ctx, cancel := context.WithCancel(l.lead.ctx)
 	addr.call = &claimerCall{
-		addr: addr, to: to, lead: l.lead, ctx: ctx, cancel: cancel, beganAfterLostProbes: addr.mustVerify,
+		ip: ip, addr: addr, to: to, lead: l.lead, ctx: ctx, cancel: cancel, beganAfterLostProbes: addr.mustVerify,
 	}
 	return addr.call
 }
@@ -35,7 +40,7 @@ func (n *Node) endCall(call *claimerCall, handleResult func()) {
 		call.addr.pollsFail = false
 		if l.lead != call.lead {
 			// With Config.Local, the call may have put the address on this machine after endTerm has removed it.
-			l.keepOrRelease(call.lead.term)
+			l.keepOrRelease(call.lead.term, call.ip)
 			return
 		}
 		if call.beganAfterLostProbes && !wasCancelled {

@@ -46,7 +46,7 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 	fence := &claimFence{node: l.Node, lead: l.lead, order: order, logsOrder: logsOrder}
 	request.Fence = fence.takeTicket
 	request.OnFailedPolls = func() { l.postToLoop(func(*loop) { addr.pollsFail = true }) }
-	call := l.beginCall(addr, place.Member)
+	call := l.beginCall(place.IP, place.Member)
 	l.wg.Go(func() {
 		outcome, err := l.cfg.Claimer.Ensure(call.ctx, request)
 		completedOrder := fence.finish()

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/cluster/ticket"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/fsm/placement"
 )
 
 // targetTimeout is how long the target of an order has to answer while the ticket is being committed.
@@ -63,8 +65,7 @@ func (f *claimFence) takeTicket(
 	}
 
 	target := <-answers
-	err = node.callOnLoop(ctx, func(l *loop) error { return l.revalidateOrder(f.lead, order, fromInstance, target) })
-	if err != nil {
+	if err := f.revalidateOrder(ctx, order, fromInstance, target); err != nil {
 		done(assigner.Errorf(assigner.Own, "not sent: %w", err)) // With the class Own, the release deletes the order.
 		return nil, nil, err
 	}
@@ -96,9 +97,34 @@ func (n *Node) probeTarget(ctx context.Context, id string) targetAnswer {
 	return targetAnswer{id, contact, err}
 }
 
-// revalidateOrder records the target's answer to the poll, and returns an error if order must no longer be sent.
-// fromInstance is the same as in takeTicket.
-func (l *loop) revalidateOrder(lead *leaderState, order fsm.Order, fromInstance string, target targetAnswer) error {
+// revalidateOrder returns an error if order must no longer be sent. The commit of the ticket took time, and the target's
+// answer may have news, so it waits for the loop's next Decision. fromInstance is the same as in takeTicket.
+func (f *claimFence) revalidateOrder(
+	ctx context.Context, order fsm.Order, fromInstance string, target targetAnswer,
+) error {
+	answer := make(chan error, 1)
+	err := f.node.callOnLoop(ctx, func(l *loop) error {
+		if err := l.noteFenceFacts(f.lead, order, fromInstance, target); err != nil {
+			return err
+		}
+		waiting := waitingFence{order: order, call: f.lead.addresses[order.IP].call, answer: answer}
+		f.lead.fences = append(f.lead.fences, waiting)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done(): // The end of the term ends ctx too.
+		return ctx.Err()
+	}
+}
+
+// noteFenceFacts records the target's answer to the poll, and where the Claimer has found the address. It returns an
+// error if that alone forbids sending order.
+func (l *loop) noteFenceFacts(lead *leaderState, order fsm.Order, fromInstance string, target targetAnswer) error {
 	if l.lead != lead {
 		return fmt.Errorf("%w: leadership of term %d is lost", ticket.ErrNone, lead.term)
 	}
@@ -132,15 +158,36 @@ func (l *loop) revalidateOrder(lead *leaderState, order fsm.Order, fromInstance 
 			return errors.New("something else keeps moving the address away: it is left there for a while")
 		}
 	}
+	return nil
+}
 
-	// The commit of the ticket took time, and the target's answer may have news, so decide again.
-	for _, place := range l.decide(l.readRaft()).Placements {
-		if place.IP == order.IP && place.Member == order.To && !place.Leave {
-			if addr.call != nil { // Only a test asks the fence without a call.
-				addr.call.sent = true // The request leaves next, so chooseAction may let this call finish.
-			}
-			return nil
+// waitingFence is an order that has its ticket, and waits for the next Decision.
+type waitingFence struct {
+	order  fsm.Order
+	call   *claimerCall // nil only in tests
+	answer chan<- error // has room for the one answer
+}
+
+// answerFences lets each waiting order be sent if its address still belongs at its target, according to places.
+func (s *leaderState) answerFences(places []placement.Placement) {
+	if len(s.fences) == 0 {
+		return
+	}
+	targets := make(map[netip.Addr]string, len(places))
+	for _, place := range places {
+		if !place.Leave {
+			targets[place.IP] = place.Member
 		}
 	}
-	return errors.New("the address belongs elsewhere by now")
+	for _, fence := range s.fences {
+		if targets[fence.order.IP] != fence.order.To {
+			fence.answer <- errors.New("the address belongs elsewhere by now")
+			continue
+		}
+		if fence.call != nil {
+			fence.call.sent = true // The request leaves next, so chooseAction may let this call finish.
+		}
+		fence.answer <- nil
+	}
+	s.fences = nil
 }

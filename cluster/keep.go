@@ -43,15 +43,15 @@ type keepingState struct {
 // isKept reports whether this machine has ip only because it has kept it from a former term.
 func (n *Node) isKept(ip netip.Addr) bool { return n.cfg.Guard != nil && n.cfg.Guard.IsKept(ip) }
 
-// keepOrRelease keeps or releases the addresses that this machine has claimed in term, which has ended, or earlier. A leader logs a
-// move before it hands over to the target, so it keeps nothing then.
-func (l *loop) keepOrRelease(term uint64) {
+// keepOrRelease keeps or releases those of ips that this machine has claimed in term, which has ended, or earlier. A
+// leader logs a move before it hands over to the target, so it keeps nothing then.
+func (l *loop) keepOrRelease(term uint64, ips ...netip.Addr) {
 	if l.cfg.Guard == nil {
-		l.wg.Go(func() { l.releaseAddresses(term, l.cfg.FloatingIPs...) })
+		l.wg.Go(func() { l.releaseAddresses(term, ips...) })
 		return
 	}
 	l.keeping.term = max(l.keeping.term, term)
-	moved := l.listMovedAddresses(l.replica.State())
+	moved := l.listMovedAddresses(l.replica.State(), ips)
 	l.wg.Go(func() {
 		l.releaseAddresses(term, moved...)
 		l.cfg.Guard.Keep(l.ctx, term)
@@ -64,16 +64,16 @@ func (l *loop) releaseMovedAddresses(state fsm.State) {
 	if term == 0 {
 		return // Nothing has been kept yet.
 	}
-	for _, ip := range l.listMovedAddresses(state) {
+	for _, ip := range l.listMovedAddresses(state, l.cfg.FloatingIPs) {
 		if l.isKept(ip) {
 			l.wg.Go(func() { l.releaseAddresses(term, ip) })
 		}
 	}
 }
 
-// listMovedAddresses returns the addresses that, according to the log, are at another member or are to go there.
-func (n *Node) listMovedAddresses(state fsm.State) (moved []netip.Addr) {
-	for _, ip := range n.cfg.FloatingIPs {
+// listMovedAddresses returns those of ips that, according to the log, are at another member or are to go there.
+func (n *Node) listMovedAddresses(state fsm.State, ips []netip.Addr) (moved []netip.Addr) {
+	for _, ip := range ips {
 		target, _ := state.HolderOf(ip)
 		if order, isOpen := state.OpenOrder(ip); isOpen {
 			target = order.To

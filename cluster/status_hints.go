@@ -86,6 +86,9 @@ func (b statusBuilder) canNobodyWrite(addr view.Address) bool {
 // listVerdicts returns the verdict for each address of status. Where a hint has named the holder, it judges that
 // member.
 func (b statusBuilder) listVerdicts(status view.Status) []placement.Verdict {
+	if !slices.ContainsFunc(status.Addresses, view.Address.FollowsHint) {
+		return b.decision.Verdicts
+	}
 	verdicts := slices.Clone(b.decision.Verdicts)
 	for i, addr := range status.Addresses {
 		if addr.FollowsHint() {

@@ -26,7 +26,7 @@ func (l *loop) verifyAddress(place placement.Placement, state fsm.State, now tim
 
 	verifier := l.lead.verifier
 	mayMove := !addr.isConfirmed() || addr.mustVerify
-	call := l.beginCall(addr, "")
+	call := l.beginCall(place.IP, "")
 	l.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(call.ctx, cloudReadTimeout)
 		defer cancel()

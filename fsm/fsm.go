@@ -28,6 +28,8 @@ type FSM struct {
 
 	mu    sync.RWMutex
 	state State
+	// shared is the copy that State returns. It is nil after each change of state.
+	shared *State
 }
 
 var _ raft.FSM = (*FSM)(nil)
@@ -39,11 +41,15 @@ func New() *FSM {
 	return f
 }
 
-// State returns a copy of the replicated state.
+// State returns the replicated state, which later entries do not change. All callers share one copy until the next
+// entry, so they must not change it either: see State.Clone.
 func (f *FSM) State() State {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	return f.state.clone()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.shared == nil {
+		f.shared = new(f.state.Clone())
+	}
+	return *f.shared
 }
 
 // Address returns the address of the member with this ID, or "" if there is none.
@@ -116,6 +122,7 @@ func (f *FSM) ApplyAt(l *raft.Log, now time.Time) any {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.shared = nil
 	return f.state.Apply(c, l.Term)
 }
 
@@ -165,6 +172,6 @@ func (f *FSM) Restore(in io.ReadCloser) error {
 	s.State.initMaps()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.state = *s.State
+	f.state, f.shared = *s.State, nil
 	return nil
 }

@@ -339,7 +339,7 @@ func TestStateIsACopy(t *testing.T) {
 		f.applyEntry(t, entry{c, 1})
 	}
 	want := asJSON(t, f.State())
-	s := f.State()
+	s := f.State().Clone()
 	s.Reports["a"].Checks[0].Name = "mine"
 	delete(s.Members, "a")
 	delete(s.Reports, "a")

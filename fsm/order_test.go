@@ -26,7 +26,7 @@ func TestReplacementHasNoFaults(t *testing.T) {
 	now, s := time.Now(), New().State()
 	s.Apply(Command{Member: &Member{ID: "lb1-old", Name: "lb1"}}, 1)
 	s.Apply(Command{Transition: &Transition{At: now, From: "lb1", To: "lb2", Code: MoveUnreachable}}, 1)
-	before := s.clone()
+	before := s.Clone()
 	s.Apply(Command{Remove: &Remove{Member: "lb1-old"}}, 1)
 	s.Apply(Command{Member: &Member{ID: "lb1-new", Name: "lb1"}}, 1)
 	if old, fresh := before.Faults("lb1", now), s.Faults("lb1", now); len(old) != 1 || len(fresh) != 0 {

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -101,28 +100,60 @@ var checkTemplates = map[string]string{
 	CauseMonitorURL:  "HAProxy's monitor-uri [is|was] missing on {member}",
 }
 
-var tenses = regexp.MustCompile(`\[(.*?)\|(.*?)\]`)
-
-// The replacements for tenses.
-const presentTense, pastTense = "$1", "$2"
-
 // String returns the reason as a sentence. For a failover, the sentence says what was wrong with the holder.
 func (r Reason) String() string {
-	code, member, tense := r.Code, r.Member, presentTense
+	code, member, isPast := r.Code, r.Member, false
 	if code == ReasonIneligible || code == ReasonDegraded {
-		code, member, tense = cmp.Or(r.Cause, code), r.Holder, pastTense
+		code, member, isPast = cmp.Or(r.Cause, code), r.Holder, true
 	}
 	template := cmp.Or(checkTemplates[r.CheckCause], reasonTemplates[code], string(code))
-	return strings.NewReplacer(
-		"{member}", member,
-		"{holder}", cmp.Or(r.Holder, "the holder"),
-		"{rank}", strconv.Itoa(r.Rank),
-		"{over}", strconv.Itoa(r.Over),
-		"{flaps}", strconv.Itoa(r.Flaps),
-		"{ip}", r.IP.String(),
-		"{delay}", r.Delay.String(),
-		"{detail}", r.Detail,
-	).Replace(tenses.ReplaceAllString(template, tense))
+	template = replaceEnclosed(template, "[", "]", func(tenses string) string {
+		present, past, _ := strings.Cut(tenses, "|")
+		if isPast {
+			return past
+		}
+		return present
+	})
+	return replaceEnclosed(template, "{", "}", func(name string) string { return r.formatField(name, member) })
+}
+
+// replaceEnclosed replaces each part of template from opening to closing by what replace returns for the text between
+// them. A regular expression or a strings.Replacer takes ten times as long, and a status has a reason for each address.
+func replaceEnclosed(template, opening, closing string, replace func(string) string) string {
+	var text strings.Builder
+	for {
+		before, rest, isFound := strings.Cut(template, opening)
+		text.WriteString(before)
+		if !isFound {
+			return text.String()
+		}
+		var enclosed string
+		enclosed, template, _ = strings.Cut(rest, closing)
+		text.WriteString(replace(enclosed))
+	}
+}
+
+// formatField returns what stands for {name} in a template.
+func (r Reason) formatField(name, member string) string {
+	switch name {
+	case "member":
+		return member
+	case "holder":
+		return cmp.Or(r.Holder, "the holder")
+	case "rank":
+		return strconv.Itoa(r.Rank)
+	case "over":
+		return strconv.Itoa(r.Over)
+	case "flaps":
+		return strconv.Itoa(r.Flaps)
+	case "ip":
+		return r.IP.String()
+	case "delay":
+		return r.Delay.String()
+	case "detail":
+		return r.Detail
+	}
+	return ""
 }
 
 // Describe returns the sentence that c fails on member.

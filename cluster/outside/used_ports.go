@@ -154,8 +154,7 @@ func (w *Watcher) chooseUsedPorts(own *fsm.Report) (used UsedPorts) {
 // addAbandonedPorts adds the ports that keep an address from returning to a member that it has left for a closed port.
 // They do not depend on the clients, who may have gone meanwhile.
 func (w *Watcher) addAbandonedPorts(used *UsedPorts, own *fsm.Report, now time.Time) {
-	for _, ip := range w.addresses {
-		addr := placement.LoggedAddress(w.state, ip, false, now)
+	for _, addr := range placement.LoggedAddresses(w.state, w.addresses, false, now) {
 		if _, wasCutOff := addr.CutOffAt[w.state.Members[w.cluster.Self].Name]; wasCutOff && !w.isHolder() {
 			// A daemon that has just started does not know its ports yet.
 			isOwn := func(port uint16) bool { return own.ClientPorts == nil || own.ServesPort(port) }

@@ -39,8 +39,10 @@ func (s *StoreTimes) noteCommand(c fsm.Command, now time.Time) {
 	if c.Ticket != nil && c.Ticket.Boot != s.boot {
 		s.foreignStoredAt = now
 	}
-	if c.Ticket != nil && c.Ticket.Order != nil && c.Ticket.Order.Silent {
-		s.silentOrderStoredAt = now
+	for _, order := range c.Ticket.ListOrders() {
+		if order.Silent {
+			s.silentOrderStoredAt = now
+		}
 	}
 }
 

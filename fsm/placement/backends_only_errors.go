@@ -32,9 +32,8 @@ func (p *placer) servesOnlyErrors(candidate Candidate) bool {
 // whose clients are served, for example because the requests lack a site's host name. A standby whose clients once got only 5xx
 // errors counts as recovered if no more than that many fail on it.
 func (p *placer) countUsuallyUnanswered() (n int) {
-	for _, addr := range p.Addresses {
-		holder, _ := p.findMember(addr.Holder)
-		if service := holder.reportedService(); service != nil && service.StarvingEnded {
+	for _, member := range p.Members {
+		if service := member.reportedService(); p.holdsAny(member) && service != nil && service.StarvingEnded {
 			n = max(n, service.Unanswered)
 		}
 	}

@@ -290,8 +290,11 @@ func (p *placer) listCloudConcerns(addr Address, standby Candidate) (all concern
 		why := fsm.Reason{Code: fsm.ReasonDamped, Member: standby.displayName(), Flaps: len(standby.Faults)}
 		all.add(concern{kind: damped, prevents: weightedMove, why: why, until: standby.DampedUntil()})
 	}
+	if !p.Spread {
+		return all
+	}
 	held := p.countAddresses(standby, true) //lab:fewest
-	if p.Spread && held > 0 {
+	if held > 0 {
 		all.add(concern{kind: holdsAddresses, weight: int64(held), why: standby.newReason(fsm.ReasonHoldsMore)})
 	}
 	return all

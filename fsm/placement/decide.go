@@ -49,6 +49,7 @@ func Decide(view View, now time.Time) Decision {
 			result.Successors = append(result.Successors, target.Candidate)
 		}
 	}
+	result.Successions = slices.Grow(result.Successions, len(view.Addresses))
 	for _, addr := range view.Addresses {
 		succession := placer.assessSuccession(addr)
 		if running, mayServe := placer.assessStoppedHolder(addr); mayServe { // Its drain would harm the same clients.

@@ -11,12 +11,22 @@ import (
 // Overruled returns the ID of the member that would hold addr by priority, if an operator's transfer has pinned addr to another
 // holder. It returns "" if the address is not pinned, or if no healthy member outranks the holder. A member that lacks a backend
 // counts as healthy, because the pin will outlast its repair. A transfer to the returned member removes the pin.
-func (d Decision) Overruled(addr Address) string {
-	holder, known := d.findMember(addr.Holder)
+func (d Decision) Overruled(addr Address) string { return newPlacer(d.View, d.now).findOverruled(addr) }
+
+// ListOverruled returns the result of Overruled for each address, in the order of View.Addresses.
+func (d Decision) ListOverruled() []string {
+	p, ids := newPlacer(d.View, d.now), make([]string, len(d.Addresses))
+	for i, addr := range d.Addresses {
+		ids[i] = p.findOverruled(addr)
+	}
+	return ids
+}
+
+func (p *placer) findOverruled(addr Address) string {
+	holder, known := p.findMember(addr.Holder)
 	if !known || addr.Pinned != addr.Holder {
 		return ""
 	}
-	p := newPlacer(d.View, d.now)
 	for _, target := range p.rankTargets(addr) {
 		if !target.concerns.has(damped, noServerYet, refusedByCloud, unprovenReach) && p.outranksHolder(target.Candidate, holder) {
 			return target.Member.ID

@@ -58,7 +58,7 @@ func (p *placer) matchesReachability(addr Address, candidate Candidate, matches 
 // wasAnyUnansweredAt reports whether any address was moved away from standby because the floating IP did not answer there, although
 // the machine had no other known fault.
 func (p *placer) wasAnyUnansweredAt(standby Candidate) bool {
-	return slices.ContainsFunc(p.Addresses, func(each Address) bool { return !each.SilentAt[standby.displayName()].IsZero() })
+	return p.wasSilent[standby.displayName()]
 }
 
 // hasJustLeftUnreachable reports whether the last move of addr was a recent one away from standby, which clients could not reach.

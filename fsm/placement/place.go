@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 func place(given *placer) []Placement {
 	working := new(*given)
 	working.Addresses = slices.Clone(working.original)
+	working.counts = maps.Clone(given.counts)
 	placements := make([]Placement, len(working.Addresses))
 	for _, index := range working.placementOrder() {
 		if index > 0 && !working.Spread {
@@ -20,7 +22,7 @@ func place(given *placer) []Placement {
 		} else {
 			placements[index] = working.placeAddress(working.original[index])
 		}
-		working.Addresses[index].Holder = placements[index].Member
+		working.setHolder(index, placements[index].Member)
 	}
 	return placements
 }
@@ -33,6 +35,10 @@ type placer struct {
 	now time.Time
 	// original contains the addresses with their current holders, before place has reassigned any of them.
 	original []Address
+	// counts has the numbers of addresses in Addresses, by member ID.
+	counts map[string]addressCount
+	// wasSilent has the names of the members for which an address has an entry in SilentAt.
+	wasSilent map[string]bool
 	// failedMembers is the result of listFailedMembers for the current holders.
 	failedMembers []fsm.FailedMember
 	// These maps cache the results of backendsInUse, compareService and findUnserved,
@@ -49,9 +55,16 @@ func newPlacer(view View, now time.Time) *placer {
 	view.Members = slices.SortedFunc(slices.Values(view.Members), compareBestFirst)
 	p := &placer{
 		View: view, now: now, original: view.Addresses,
+		counts: map[string]addressCount{}, wasSilent: map[string]bool{},
 		usedBackends:  map[servicePair][]fsm.Backend{},
 		comparisons:   map[servicePair]serviceComparison{},
 		unservedSizes: map[servicePair]unservedBackends{},
+	}
+	for i := range view.Addresses {
+		p.count(i, 1)
+		for name, at := range view.Addresses[i].SilentAt {
+			p.wasSilent[name] = p.wasSilent[name] || !at.IsZero()
+		}
 	}
 	p.failedMembers = p.listFailedMembers()
 	return p

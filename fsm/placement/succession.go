@@ -54,7 +54,6 @@ func (o Obstacle) IsWorseThan(other Obstacle) bool {
 
 // assessSuccession returns who could take over addr from its holder.
 func (p *placer) assessSuccession(addr Address) (result Succession) {
-	var targets []rankedTarget
 	all := p.rankMembers(addr, isEligible)
 	bestStandby := slices.IndexFunc(all, func(member rankedTarget) bool { return addr.Moving || member.Member.ID != addr.Holder })
 	for _, member := range all {
@@ -66,10 +65,10 @@ func (p *placer) assessSuccession(addr Address) (result Succession) {
 				result.Avoided = append(result.Avoided, member.displayName())
 			}
 		}
-		if p.isTarget(addr, member.Candidate) {
-			targets = append(targets, member)
-			result.Targets = append(result.Targets, member.displayName())
-		}
+	}
+	targets := slices.DeleteFunc(all, func(member rankedTarget) bool { return !p.isTarget(addr, member.Candidate) })
+	for _, target := range targets {
+		result.Targets = append(result.Targets, target.displayName())
 	}
 	if len(targets) > 1 {
 		rival := slices.MinFunc(targets[1:], func(x, y rankedTarget) int { return compareBestFirst(x.Candidate, y.Candidate) })
@@ -136,11 +135,14 @@ func describeLoss(holder Candidate, target rankedTarget) fsm.Reason {
 // mayBecomeTarget reports whether standby could take addr without an operator's help, once it is healthy and the moves in progress
 // have ended.
 func (p *placer) mayBecomeTarget(addr Address, standby Candidate) bool {
-	staying := 0
-	for _, other := range p.Addresses {
-		staying += boolToInt(other.Holder == standby.Member.ID && other.IP.Is4() == addr.IP.Is4())
+	hasRoom := true
+	if p.MaxPerInstance > 0 {
+		staying := 0
+		for _, other := range p.Addresses {
+			staying += boolToInt(other.Holder == standby.Member.ID && other.IP.Is4() == addr.IP.Is4())
+		}
+		hasRoom = staying < p.MaxPerInstance
 	}
-	hasRoom := p.MaxPerInstance == 0 || staying < p.MaxPerInstance
 	isInService := standby.Member.Role == fsm.RoleBalancer && (!standby.Drained || standby.DrainEndsSoon)
 	return standby.Member.ID != addr.Holder && isInService && hasRoom
 }

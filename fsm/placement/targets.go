@@ -20,11 +20,15 @@ func (p *placer) isTarget(addr Address, candidate Candidate) bool {
 
 // rankMembers returns the members that include accepts as holders of addr, best first.
 func (p *placer) rankMembers(addr Address, include func(Candidate) bool) []rankedTarget {
-	targets := make([]rankedTarget, 0, len(p.Members))
-	for _, candidate := range p.Members {
+	included := make([]int, 0, 16) // A rankedTarget is large, so the result must not grow step by step.
+	for i, candidate := range p.Members {
 		if include(candidate) {
-			targets = append(targets, rankedTarget{candidate, p.listConcerns(addr, candidate)})
+			included = append(included, i)
 		}
+	}
+	targets := make([]rankedTarget, len(included))
+	for n, i := range included {
+		targets[n] = rankedTarget{p.Members[i], p.listConcerns(addr, p.Members[i])}
 	}
 	// The members are already sorted by priority, and the stable sort keeps that order among equally good targets.
 	slices.SortStableFunc(targets, func(first, second rankedTarget) int { //lab:sort-targets
@@ -47,38 +51,19 @@ func (p *placer) outranksHolder(standby, holder Candidate) bool {
 	return standby.effectivePriority() > holder.effectivePriority()
 }
 
-// countAddresses returns how many addresses candidate holds. With includeMoving, addresses that are moving to or away
-// from candidate are included. Callers include them for a standby but not for a holder, so that a holder does not give
-// up an address before its other addresses have arrived.
-func (p *placer) countAddresses(candidate Candidate, includeMoving bool) int {
-	count := 0
-	for i, addr := range p.Addresses {
-		held := addr.Holder == candidate.Member.ID && (includeMoving || !addr.Moving)
-		if held || (includeMoving && p.isLeaving(i, candidate)) {
-			count++
-		}
-	}
-	return count
-}
-
-// isLeaving reports whether p.Addresses[i] is moving away from candidate, or has just been assigned to another member
-// earlier in this call of Decide.
-func (p *placer) isLeaving(i int, candidate Candidate) bool {
-	id := candidate.Member.ID
-	wasHere := p.Addresses[i].From == id || p.original[i].Holder == id
-	return wasHere && p.Addresses[i].Holder != id
-}
-
 // isFull reports whether candidate already has as many floating IPs of the family of addr as the cloud allows per
 // machine. Addresses that are leaving candidate are included, because the cloud may receive the request to add addr
 // before it has removed them.
 func (p *placer) isFull(addr Address, candidate Candidate) bool {
+	if p.MaxPerInstance == 0 {
+		return false
+	}
 	count := 0
 	for i, other := range p.Addresses {
-		here := other.Holder == candidate.Member.ID || p.isLeaving(i, candidate)
+		here := other.Holder == candidate.Member.ID || p.isLeaving(i, candidate.Member.ID)
 		count += boolToInt(here && other.IP != addr.IP && other.IP.Is4() == addr.IP.Is4())
 	}
-	return p.MaxPerInstance > 0 && count >= p.MaxPerInstance
+	return count >= p.MaxPerInstance
 }
 
 // isRefused reports whether the cloud has recently refused to assign the address to candidate.

@@ -77,7 +77,7 @@ type Candidate struct {
 	missingPorts []uint16
 }
 
-// Address is the current state and recent history of one floating IP, as input to Decide. LoggedAddress builds it.
+// Address is the current state and recent history of one floating IP, as input to Decide. LoggedAddresses builds it.
 type Address struct {
 	IP netip.Addr
 	// Holder is the ID of the member that holds the address or, during a move, of the member that is receiving it. It
@@ -113,7 +113,7 @@ type Address struct {
 	// the address is on Holder, unassigned, or on a machine outside the cluster.
 	FoundAt string
 	// Flaps lists the times of the recent moves that came after an earlier failover of the address, oldest first
-	// (fsm.State.Flaps). Too many of them delay the next failover.
+	// (fsm.Flaps). Too many of them delay the next failover.
 	Flaps []time.Time
 	// Trials contains, for each kind of trouble on a holder (a hang, failing probes, backends that are down), the last
 	// move that it caused. Decide uses it to recognize that the same trouble recurs on the new holder, so that the move

@@ -58,7 +58,7 @@ func viewProblem(e fsm.Event, status view.Status) problemView {
 	}
 	isSent := exists
 	if e.Kind == fsm.EventFinding {
-		isSent = exists && slices.ContainsFunc(status.ShownProblems(), cause.IsSame) && !status.NeedsNoAlert(cause)
+		isSent = exists && slices.ContainsFunc(status.ListProblemsToAlert(), cause.IsSame)
 	}
 	leader, _ := status.Member(status.Raft.Leader)
 	return problemView{

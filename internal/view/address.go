@@ -215,10 +215,11 @@ func (s Status) Moves() []Transition {
 	return moves
 }
 
-// MovesWithCauses returns the past moves of the addresses, oldest first.
+// MovesWithCauses returns the last fsm.MaxTransitions moves of the addresses, oldest first.
 func (s Status) MovesWithCauses() []Transition {
-	moves := make([]Transition, 0, len(s.History))
-	for _, t := range s.History {
+	shown := s.History[max(0, len(s.History)-fsm.MaxTransitions):]
+	moves := make([]Transition, 0, len(shown))
+	for _, t := range shown {
 		moves = append(moves, s.newTransition(t))
 	}
 	return moves

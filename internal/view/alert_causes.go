@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -35,14 +36,42 @@ func (f Finding) AlertAddress() netip.Addr {
 }
 
 // FindAlertCause returns the worst finding behind the problem that e is about, or false if s has none.
-func (s Status) FindAlertCause(e fsm.Event) (Finding, bool) {
-	for _, f := range slices.Concat(s.ShownProblems(), s.Problems, s.Findings) {
-		kind, subject := f.NameAlert()
-		isSameFinding := e.Kind == fsm.EventFinding && string(f.Code) == e.Finding && f.Member == e.Subject &&
-			f.AlertAddress() == e.Address
-		if isSameFinding || (kind == e.Kind && subject == e.Subject) {
-			return f, true
+func (s Status) FindAlertCause(e fsm.Event) (Finding, bool) { return s.IndexAlertCauses().Find(e) }
+
+// AlertCauses has the worst finding behind each alert.
+type AlertCauses map[alertKey]*Finding
+
+// alertKey identifies the problem that an alert is about. code and address are set only for fsm.EventFinding.
+type alertKey struct {
+	kind    fsm.EventKind
+	subject string
+	code    Code
+	address netip.Addr
+}
+
+// IndexAlertCauses returns the results of FindAlertCause for all events.
+func (s Status) IndexAlertCauses() AlertCauses {
+	causes := AlertCauses{}
+	for _, list := range [][]Finding{s.ShownProblems(), s.Problems, s.Findings} {
+		for i, f := range list {
+			kind, subject := f.NameAlert()
+			asFinding := alertKey{fsm.EventFinding, f.Member, f.Code, f.AlertAddress()}
+			for _, key := range []alertKey{{kind: kind, subject: subject}, asFinding} {
+				causes[key] = cmp.Or(causes[key], &list[i])
+			}
 		}
+	}
+	return causes
+}
+
+// Find is Status.FindAlertCause.
+func (causes AlertCauses) Find(e fsm.Event) (Finding, bool) {
+	key := alertKey{kind: e.Kind, subject: e.Subject}
+	if e.Kind == fsm.EventFinding {
+		key.code, key.address = Code(e.Finding), e.Address
+	}
+	if cause := causes[key]; cause != nil {
+		return *cause, true
 	}
 	return Finding{}, false
 }

@@ -2,6 +2,7 @@ package view
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -17,8 +18,9 @@ const (
 )
 
 // contestedFinding returns the warning that something else keeps moving a away, or false if nothing does.
-func (s Status) contestedFinding(a Address) (Finding, bool) {
-	if rival, found := s.findRival(a); found {
+// drifts are the recent moves that have claimed a back.
+func (s Status) contestedFinding(a Address, drifts []*fsm.Transition) (Finding, bool) {
+	if rival, found := s.findRival(a, drifts); found {
 		fact := fmt.Sprintf("a second cluster may be running: %s keeps being moved to %s", a.IP, rival)
 		return NewFinding(Contested, fact).Advise("repair the network between the machines, and the cluster that was recovered last remains. "+
 			"Until then, stop buoy on all machines of one side: %s", remedy.Command("sudo systemctl stop buoy")), true
@@ -34,9 +36,20 @@ func (s Status) contestedFinding(a Address) (Finding, bool) {
 	return f.Advise("find it and stop it"), true
 }
 
+// listRecentDrifts returns the moves within rivalWindow that have claimed an address back, by address.
+func (s Status) listRecentDrifts() map[netip.Addr][]*fsm.Transition {
+	drifts := map[netip.Addr][]*fsm.Transition{}
+	for i := range s.History {
+		if t := &s.History[i]; t.Code == fsm.MoveDrift && t.Age(s.Time) <= rivalWindow {
+			drifts[t.IP] = append(drifts[t.IP], t)
+		}
+	}
+	return drifts
+}
+
 // findRival describes the former or unreachable member that competes for a. It uses the history, so that an election does not end
 // the warning.
-func (s Status) findRival(a Address) (rival string, found bool) {
+func (s Status) findRival(a Address, drifts []*fsm.Transition) (rival string, found bool) {
 	if s.Raft.Leader == "" {
 		return "", false
 	}
@@ -45,10 +58,7 @@ func (s Status) findRival(a Address) (rival string, found bool) {
 		return rival, rival != ""
 	}
 	moves := 0
-	for _, t := range s.History {
-		if t.IP != a.IP || t.Code != fsm.MoveDrift || t.Age(s.Time) > rivalWindow {
-			continue
-		}
+	for _, t := range drifts {
 		hasJoinedAgain := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Instance == t.From })
 		if from := s.describeRival(t.From, t.FormerMember); from != "" && !hasJoinedAgain {
 			rival = from

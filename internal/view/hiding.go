@@ -1,6 +1,7 @@
 package view
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -8,9 +9,42 @@ import (
 
 // ShownProblems returns the Problems for people: those that no other problem hides.
 func (s Status) ShownProblems() []Finding {
-	shown := slices.DeleteFunc(slices.Clone(s.Problems), func(f Finding) bool { return slices.ContainsFunc(s.Problems, f.isHiddenBy) })
+	problems := indexFindings(s.Problems)
+	shown := slices.DeleteFunc(slices.Clone(s.Problems), func(f Finding) bool {
+		return problems.hasRelated(f, f.isHiddenBy)
+	})
 	PutCauseFirst(shown, func(f Finding) Finding { return f })
 	return shown
+}
+
+// findingIndex has findings by their address. The zero Addr has those that are about no address.
+type findingIndex map[netip.Addr][]*Finding
+
+func indexFindings(lists ...[]Finding) findingIndex {
+	index := findingIndex{}
+	for _, list := range lists {
+		for i := range list {
+			index[list[i].Address] = append(index[list[i].Address], &list[i])
+		}
+	}
+	return index
+}
+
+// hasRelated reports whether matches accepts one of the findings that may have to do with f. Findings about different
+// addresses never do, so a fault of all addresses does not make each look at all the others.
+func (index findingIndex) hasRelated(f Finding, matches func(Finding) bool) bool {
+	hasMatch := func(list []*Finding) bool {
+		return slices.ContainsFunc(list, func(other *Finding) bool { return matches(*other) })
+	}
+	if f.Address.IsValid() {
+		return hasMatch(index[netip.Addr{}]) || hasMatch(index[f.Address])
+	}
+	for _, list := range index {
+		if hasMatch(list) {
+			return true
+		}
+	}
+	return false
 }
 
 // PutCauseFirst moves the findings about a closed members' port before the first finding about elections that have no known cause.
@@ -72,9 +106,15 @@ func (f Finding) repeatsCloudError(other Finding) bool {
 	return false
 }
 
-// NeedsNoAlert reports whether the fault behind f causes another alert, has had its alert, or is expected
-// during a drain.
-func (s Status) NeedsNoAlert(f Finding) bool {
+// ListProblemsToAlert returns the ShownProblems, except those whose fault causes another alert, has had its alert, or is
+// expected during a drain.
+func (s Status) ListProblemsToAlert() []Finding {
+	all := indexFindings(s.Findings, s.Problems)
+	return slices.DeleteFunc(s.ShownProblems(), func(f Finding) bool { return s.needsNoAlert(f, all) })
+}
+
+// needsNoAlert reports whether ListProblemsToAlert leaves f out. all has the Findings and the Problems.
+func (s Status) needsNoAlert(f Finding, all findingIndex) bool {
 	m, _ := s.Member(f.Member)
 	if m.State == StateDrained && f.Code == FailedCheck { // If the member still has clients, another finding says what they get.
 		return true
@@ -84,12 +124,12 @@ func (s Status) NeedsNoAlert(f Finding) bool {
 	}
 	isSentAsRole := m.State == StateFault && !m.LacksAlerts && slices.Contains([]Code{FailedCheck, Ineligible, HolderDown, Damped}, f.Code)
 	isSentAsNoneEligible := f.Code == Unheld && !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible })
-	return isSentAsRole || isSentAsNoneEligible || slices.ContainsFunc(slices.Concat(s.Findings, s.Problems), f.sharesFaultWithAlert)
+	return isSentAsRole || isSentAsNoneEligible || all.hasRelated(f, f.sharesFaultWithAlert)
 }
 
 // sharesFaultWithAlert reports whether other has a kind of alert of its own, and is most likely the cause or a consequence of f.
 func (f Finding) sharesFaultWithAlert(other Finding) bool {
 	explainsMember := f.Member == other.Member && other.Code == Unanswered
 	explainsAddress := f.Address.IsValid() && f.Address == other.Address && other.Code != AddressMissing
-	return other.Code.Meaning().Alert.Kind != "" && other.Code != f.Code && (explainsMember || explainsAddress || other.isHiddenBy(f))
+	return other.Code != f.Code && other.Code.Meaning().Alert.Kind != "" && (explainsMember || explainsAddress || other.isHiddenBy(f))
 }

@@ -76,6 +76,11 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 		s.previous = []string{"lb1", "lb2", "lb3"}
 		withSite(t, s, upgradeAndRollBack)
 	})
+	t.Run("many addresses", func(t *testing.T) {
+		s := twoAndWitness.withAddresses(20)
+		s.previous = []string{"lb2", "lb3"}
+		withSite(t, s, moveManyBesideThePreviousRelease)
+	})
 	t.Run("unchecked backends", testUncheckedBesideThePreviousRelease)
 	t.Run("missing clients", testFollowingBesideThePreviousRelease)
 	t.Run("walk", func(t *testing.T) {

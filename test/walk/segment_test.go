@@ -59,6 +59,7 @@ type segment struct{ process }
 
 func (segment) Local()     {}
 func (segment) Contested() {}
+func (segment) Instant()   {}
 
 func (s segment) Self(context.Context) (string, error) { return s.member.Instance, nil }
 

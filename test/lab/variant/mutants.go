@@ -52,7 +52,7 @@ func ticketMutants() []Variant {
 			Property: "P1",
 			Scene: "Any claim: its \"write begun\" comes after its \"ticket released\". To be compared with Ticket.End(), " +
 				"not with Until: the rest of its life was given away.",
-			Edits: []Edit{{At: "ticket-taken", Before: "tk.release(context.Canceled)"}},
+			Edits: []Edit{{At: "ticket-taken", Before: "b.ticket.release(nil)"}},
 		},
 		{
 			Name:     "wall-clock",
