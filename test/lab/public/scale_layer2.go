@@ -100,6 +100,10 @@ func (s *site) measureMoves(fault, repair func(*lab.Balancer)) time.Duration {
 		samples = append(samples, took.Round(time.Millisecond))
 		s.pause(time.Second)
 		repair(holder)
+		if !s.keepalived { // An operator's transfer makes buoy forget the faults, which would damp the member.
+			s.pause(restTime)
+			s.buoy(holder, "transfer", holder.Name)
+		}
 		s.awaitSegmentAtRest()
 	}
 	slices.Sort(samples)
