@@ -201,8 +201,16 @@ func checkSiteCertificate(ctx context.Context, at tlsEndpoint, site string, isNa
 // fetchCertificate returns the certificate that clients of site get, or nil if they get no certificate. refused means
 // that the server rejects the name, as HAProxy does with strict-sni.
 func fetchCertificate(ctx context.Context, at tlsEndpoint, site string) (leaf *x509.Certificate, refused bool) {
-	dialer := tls.Dialer{Config: &tls.Config{
-		InsecureSkipVerify: true, ServerName: serverNameFor(site), // Only the expiry matters, not who has signed the certificate.
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", at.String())
+	if err != nil {
+		return nil, false
+	}
+	defer socket.Close()
+	// A reset leaves no socket in TIME_WAIT. Thousands of those would make each connect search for a free port.
+	_ = socket.(*net.TCPConn).SetLinger(0)
+	conn := tls.Client(socket, &tls.Config{
+		InsecureSkipVerify: true, // Only the expiry matters, not who has signed the certificate.
+		ServerName:         serverNameFor(site),
 		VerifyConnection: func(state tls.ConnectionState) error {
 			leaf = new(*state.PeerCertificates[0]) // crypto/tls shares the original between connections.
 			leaf.DNSNames = listCertificateNames(leaf)
@@ -211,15 +219,13 @@ func fetchCertificate(ctx context.Context, at tlsEndpoint, site string) (leaf *x
 			}
 			return nil
 		},
-	}}
-	conn, err := dialer.DialContext(ctx, "tcp", at.String())
-	if err != nil {
+	})
+	if err := conn.HandshakeContext(ctx); err != nil {
 		alert, ok := errors.AsType[*net.OpError](err)
 		return leaf, ok && alert.Err.Error() == tls.AlertError(112).Error() // unrecognized_name
 	}
-	defer conn.Close()
 	// HAProxy would log an error if the connection ended before it has answered.
-	_ = errors.Join(conn.SetDeadline(time.Now().Add(closeTimeout)), conn.(*tls.Conn).CloseWrite())
+	_ = errors.Join(conn.SetDeadline(time.Now().Add(closeTimeout)), conn.CloseWrite())
 	_, _ = io.Copy(io.Discard, conn)
 	return leaf, false
 }

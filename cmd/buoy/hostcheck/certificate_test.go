@@ -219,6 +219,30 @@ func TestPoliteClient(t *testing.T) {
 	}
 }
 
+// TestHandshakesLeaveNoSockets: each socket in TIME_WAIT would make the next connect slower.
+func TestHandshakesLeaveNoSockets(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "www.example.com"), 60)
+	at := netip.AddrPortFrom(serve(t, dir, "user", "ssl crt DIR").FloatingIPs[0], httpsPort)
+	countWaiting := func() int {
+		sockets, err := os.ReadFile("/proc/self/net/tcp")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Count(string(sockets), fmt.Sprintf(":%04X 06 ", httpsPort)) // the remote port, and the state
+	}
+	before := countWaiting()
+	for i := range 40 {
+		leaf, _ := fetchCertificate(t.Context(), tlsEndpoint{AddrPort: at, tcpMode: i%2 == 0}, "www.example.com")
+		if leaf == nil {
+			t.Fatal("no certificate")
+		}
+	}
+	if waiting := countWaiting(); waiting > before {
+		t.Errorf("%d sockets are in TIME_WAIT", waiting)
+	}
+}
+
 // TestNamesInCertificates: the daemon reads no file that may have a key, not even as root.
 func TestNamesInCertificates(t *testing.T) {
 	dir := t.TempDir()
