@@ -56,6 +56,11 @@ func (s *Sockets) Listeners(pid int) ([]netip.AddrPort, error) {
 	return s.findListeners(func(l listener) bool { return files[l.inode] })
 }
 
+// ListenersAtPort returns the addresses at which any program listens at this TCP port, in the form of Listeners.
+func (s *Sockets) ListenersAtPort(port uint16) ([]netip.AddrPort, error) {
+	return s.findListeners(func(l listener) bool { return l.at.Port() == port })
+}
+
 // IsAnyListening reports whether a program listens at one of these addresses, which Listeners has returned.
 func (s *Sockets) IsAnyListening(addresses []netip.AddrPort) (bool, error) {
 	all, err := s.findListeners(func(listener) bool { return true })

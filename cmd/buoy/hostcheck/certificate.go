@@ -18,7 +18,6 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/healthcheck"
-	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
@@ -56,38 +55,6 @@ func CheckDefaultCertificate(ctx context.Context, c *config.Config) error {
 		}
 	}
 	return nil
-}
-
-// tlsEndpoint is an address at which web clients connect with TLS.
-type tlsEndpoint struct {
-	netip.AddrPort
-	tcpMode bool // HAProxy is in TCP mode here: it connects to a server as soon as the handshake is complete
-}
-
-// findTLSEndpoints returns where web clients of the floating IPs reach this machine. It returns nothing if clients use
-// neither port 80 nor 443. Port 80 counts because the key ports often lists only the port of the health check.
-func findTLSEndpoints(ctx context.Context, c *config.Config) (all []tlsEndpoint) {
-	if !slices.Contains(c.Ports, 80) && !slices.Contains(c.Ports, httpsPort) {
-		return nil
-	}
-	limit, cancel := context.WithTimeout(ctx, socketTimeout)
-	defer cancel()
-	ips, err := wiring.LocalAddrs(limit, c)
-	if err != nil { // Other checks report that the metadata service fails. The balancer listens at the private address too.
-		ips = []netip.Addr{c.Node.Advertise.Addr()}
-	}
-	for _, ip := range ips {
-		if !network.IsOwn(ip) { // Only the holder has this address.
-			ip = c.Node.Advertise.Addr()
-		}
-		at := tlsEndpoint{AddrPort: netip.AddrPortFrom(ip, httpsPort)}
-		passes, decrypts := detectTCPMode(ctx, c, at.AddrPort)
-		at.tcpMode = passes
-		if !passes || decrypts {
-			all = append(all, at)
-		}
-	}
-	return all
 }
 
 // detectTCPMode calls [haproxycfg.Running.PassesOn] for the HAProxy that the health checks query. It matters because a

@@ -243,6 +243,42 @@ func TestHandshakesLeaveNoSockets(t *testing.T) {
 	}
 }
 
+// TestAddressesShareAnEndpoint: the scan visits each listening socket once, however many floating IPs lead to it.
+func TestAddressesShareAnEndpoint(t *testing.T) {
+	defer func(former uint16) { httpsPort = former }(httpsPort)
+	wildcard, err := net.Listen("tcp4", ":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer wildcard.Close()
+	httpsPort = netip.MustParseAddrPort(wildcard.Addr().String()).Port()
+	holder, standby := &config.Config{Ports: []uint16{80}}, &config.Config{Ports: []uint16{80}}
+	standby.Node.Advertise = netip.MustParseAddrPort("127.0.0.1:7400")
+	for i := range byte(200) {
+		holder.FloatingIPs = append(holder.FloatingIPs, netip.AddrFrom4([4]byte{127, 0, 1, i + 1}))
+		standby.FloatingIPs = append(standby.FloatingIPs, netip.AddrFrom4([4]byte{203, 0, 113, i + 1}))
+	}
+	want := func(what string, c *config.Config, count int) {
+		t.Helper()
+		if got := findTLSEndpoints(t.Context(), c); len(got) != count {
+			t.Errorf("%s: %d endpoints, want %d", what, len(got), count)
+		}
+	}
+	want("the holder", holder, 1)
+	want("a standby", standby, 1)
+
+	wildcard.Close()
+	holder.FloatingIPs = holder.FloatingIPs[:2]
+	for _, ip := range holder.FloatingIPs {
+		own, err := net.Listen("tcp4", netip.AddrPortFrom(ip, httpsPort).String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer own.Close()
+	}
+	want("a socket for each address", holder, 2)
+}
+
 // TestNamesInCertificates: the daemon reads no file that may have a key, not even as root.
 func TestNamesInCertificates(t *testing.T) {
 	dir := t.TempDir()
