@@ -11,7 +11,8 @@ type CertificateState string
 const (
 	// CertificateValid means that at least one certificate on HTTPSPort has not expired.
 	CertificateValid CertificateState = "valid"
-	// CertificateUnchecked means that HAProxy has just started or reloaded, or has not answered the check of its certificates.
+	// CertificateUnchecked means that HAProxy has just started or reloaded, or that the scan of its certificates is
+	// unfinished and has seen no valid one.
 	CertificateUnchecked CertificateState = "unchecked"
 	// CertificateDoubtful means that buoy sees only expired certificates, and may have missed others. It is also the state for
 	// BrokenAfter after the last certificate has expired, and after it has been replaced.

@@ -20,13 +20,13 @@ const certificateTimeLayout = "Jan _2 15:04:05 2006 MST"
 // commandEscaper escapes a path for the statistics socket.
 var commandEscaper = strings.NewReplacer(`\`, `\\`, " ", `\ `, ";", `\;`)
 
-// Certificates returns the certificates that HAProxy uses, by file, with their names and times only. It returns nil if the
-// statistics socket does not show them: that needs level operator.
-func Certificates(ctx context.Context, socket string) map[string]*x509.Certificate {
+// Certificates returns the certificates that HAProxy uses, by file, with their names and times only. It returns none if
+// the statistics socket does not show them: that needs level operator. It returns an error if HAProxy does not answer.
+func Certificates(ctx context.Context, socket string) (map[string]*x509.Certificate, error) {
 	list, err := querySocket(ctx, socket, "show ssl cert")
 	_, files, shown := strings.Cut(list, "# filename\n")
 	if err != nil || !shown {
-		return nil
+		return nil, err
 	}
 	var commands []string
 	for file := range strings.Lines(strings.TrimSpace(files)) {
@@ -36,7 +36,7 @@ func Certificates(ctx context.Context, socket string) map[string]*x509.Certifica
 	for batch := range slices.Chunk(commands, 20) { // HAProxy reads at most 16 KiB in a line
 		reply, err := querySocket(ctx, socket, strings.Join(batch, ";"))
 		if err != nil {
-			return nil
+			return nil, err
 		}
 		for text := range strings.SplitSeq(reply, "\n\n") {
 			if file, c := parseCertificate(text); c != nil {
@@ -44,7 +44,7 @@ func Certificates(ctx context.Context, socket string) map[string]*x509.Certifica
 			}
 		}
 	}
-	return all
+	return all, nil
 }
 
 // parseCertificate parses the "Name: value" lines of `show ssl cert` with a file. It returns nil if no line of haproxy.cfg
@@ -63,10 +63,11 @@ func parseCertificate(text string) (file string, c *x509.Certificate) {
 	c.NotAfter, _ = time.Parse(certificateTimeLayout, values["notAfter"])
 	for name := range strings.SplitSeq(values["Subject Alternative Name"], ", ") {
 		if site, ok := strings.CutPrefix(name, "DNS:"); ok {
-			c.DNSNames = append(c.DNSNames, site)
+			c.DNSNames = append(c.DNSNames, strings.Clone(site))
 		}
 	}
 	_, name, _ := strings.Cut(values["Subject"], "/CN=")
-	c.Subject.CommonName, _, _ = strings.Cut(name, "/")
-	return values["Filename"], c
+	name, _, _ = strings.Cut(name, "/")
+	c.Subject.CommonName = strings.Clone(name) // Callers keep the names, which must not keep the whole reply in memory.
+	return strings.Clone(values["Filename"]), c
 }

@@ -11,16 +11,24 @@ import (
 	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
+// inspectionTime is how long one inspection continues the scan. A longer scan goes on at the next check of HAProxy. The
+// pauses limit the load on HAProxy, and let the state follow a reload soon.
+const inspectionTime = time.Second
+
 // certificateWatcher remembers the last inspection of the clients' certificates, and requests another one whenever the result
 // may have changed. It is safe for concurrent use.
 type certificateWatcher struct {
-	wake chan struct{} // makes the host check inspect the certificates
+	wake chan struct{}             // makes the host check inspect the certificates
+	scan hostcheck.CertificateScan // only the host check uses it
 
-	mu          sync.Mutex
-	last        hostcheck.Certificates
-	inspectedAt time.Time      // when the latest inspection began
-	config      *config.Config // of the latest inspection
-	loadedAt    time.Time      // when the running HAProxy was first seen
+	mu           sync.Mutex
+	last         hostcheck.Certificates
+	expired      *int // the result of countExpired
+	isInspecting bool
+	hasAdvanced  bool           // the latest inspection has moved the scan on
+	inspectedAt  time.Time      // when the latest inspection began
+	config       *config.Config // of the latest inspection
+	loadedAt     time.Time      // when the running HAProxy was first seen
 	// settlesAt is fsm.BrokenAfter after an inspection has found that the last certificate has expired, or has been replaced. The
 	// state is doubtful until a later inspection confirms that, because the balancers notice a shared change at different times.
 	settlesAt time.Time
@@ -32,8 +40,8 @@ func (w *certificateWatcher) inspect(ctx context.Context, c *config.Config) erro
 	if last, isCurrent := w.lastIfCurrent(c); isCurrent && (last.Recheck == nil || last.Recheck(ctx)) {
 		return last.Fault
 	}
-	began := time.Now()
-	found := hostcheck.InspectCertificates(ctx, c, nil)
+	began := w.beginInspection()
+	found := w.scan.Inspect(ctx, c, nil, inspectionTime)
 	w.record(began, found)
 	return found.Fault
 }
@@ -43,9 +51,18 @@ func (w *certificateWatcher) inspect(ctx context.Context, c *config.Config) erro
 func (w *certificateWatcher) lastIfCurrent(c *config.Config) (last hostcheck.Certificates, isCurrent bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	isCurrent = w.last.Fault != nil && c == w.config && !w.isDue() && time.Since(w.inspectedAt) < hostcheck.Interval
+	isCurrent = w.last.Fault != nil && !w.last.IsUnfinished && c == w.config && !w.isDue() &&
+		time.Since(w.inspectedAt) < hostcheck.Interval
 	w.config = c
 	return w.last, isCurrent
+}
+
+// beginInspection notes that an inspection is running, and returns the time.
+func (w *certificateWatcher) beginInspection() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.isInspecting = true
+	return time.Now()
 }
 
 // record stores the result of an inspection that began at the given time.
@@ -55,7 +72,14 @@ func (w *certificateWatcher) record(began time.Time, found hostcheck.Certificate
 	if (found.State == fsm.CertificateExpired) != (w.last.State == fsm.CertificateExpired) {
 		w.settlesAt = began.Add(fsm.BrokenAfter)
 	}
-	w.last, w.inspectedAt = found, began
+	switch {
+	case found.State == "":
+		w.expired = nil
+	case !found.IsUnfinished || found.Expired > 0 || w.expired != nil:
+		w.expired = new(found.Expired)
+	}
+	w.hasAdvanced = found.Checked > 0 && found.Checked < found.Names && found.Checked != w.last.Checked
+	w.last, w.inspectedAt, w.isInspecting = found, began, false
 }
 
 // refreshState returns the state of the certificates of a HAProxy that has been running since loadedAt. It also
@@ -64,7 +88,7 @@ func (w *certificateWatcher) refreshState(loadedAt time.Time) fsm.CertificateSta
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.loadedAt = loadedAt
-	if w.isDue() {
+	if w.isDue() && !w.isInspecting {
 		wakeup.Send(w.wake)
 	}
 	switch {
@@ -76,23 +100,21 @@ func (w *certificateWatcher) refreshState(loadedAt time.Time) fsm.CertificateSta
 	return w.last.State
 }
 
-// countExpired returns how many expired certificates the last inspection has found, or nil if it has seen no certificate.
+// countExpired returns how many expired certificates are known. It returns nil if there is no certificate, and until
+// the first scan has either finished or found an expired one.
 func (w *certificateWatcher) countExpired() *int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.last.State == "" || w.last.State == fsm.CertificateUnchecked {
-		return nil
-	}
-	return new(w.last.Expired)
+	return w.expired
 }
 
 // The following methods need the lock.
 
-// isDue reports whether the result of the last inspection may have changed, or needs to be confirmed.
+// isDue reports whether the result of the last inspection may have changed, or needs to be confirmed or completed.
 func (w *certificateWatcher) isDue() bool {
 	hasOneExpired := !w.last.NextExpiry.IsZero() && time.Now().After(w.last.NextExpiry)
-	needsRepeating := w.isSettling() || w.last.State == fsm.CertificateUnchecked
-	return w.isOutdated() || hasOneExpired || (needsRepeating && time.Since(w.inspectedAt) >= fsm.BrokenAfter)
+	needsRepeating := (w.isSettling() || w.last.IsUnfinished) && time.Since(w.inspectedAt) >= fsm.BrokenAfter
+	return w.isOutdated() || hasOneExpired || w.hasAdvanced || needsRepeating
 }
 
 // isOutdated reports whether HAProxy has been reloaded since the last inspection, or its last valid certificate has expired.

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"testing"
 	"testing/synctest"
@@ -53,7 +54,7 @@ func (b *watchedBalancer) reports(want fsm.CertificateState, seconds int) {
 func (b *watchedBalancer) inspect() hostcheck.Certificates {
 	switch {
 	case b.timesOut:
-		return hostcheck.Certificates{State: fsm.CertificateUnchecked}
+		return hostcheck.Certificates{State: fsm.CertificateUnchecked, IsUnfinished: true}
 	case time.Now().Before(b.expiry):
 		return hostcheck.Certificates{State: fsm.CertificateValid, ValidUntil: b.expiry}
 	}
@@ -147,5 +148,66 @@ func TestLastingFaultIsOnlyRechecked(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// TestUnfinishedScanGoesOn: a scan that advances continues at the next check of HAProxy, and one that is stuck after
+// fsm.BrokenAfter. A finding does not stop it.
+func TestUnfinishedScanGoesOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &certificateWatcher{wake: make(chan struct{}, 1)}
+		found := hostcheck.Certificates{
+			State: fsm.CertificateValid, ValidUntil: time.Now().Add(time.Hour), Fault: hostcheck.ErrExpired,
+			IsUnfinished: true, Checked: 10, Names: 20,
+		}
+		want := func(when string, isWoken bool) {
+			t.Helper()
+			if state := w.refreshState(time.Time{}); state != fsm.CertificateValid || (len(w.wake) > 0) != isWoken {
+				t.Fatalf("%s: the state is %q, with %d signals", when, state, len(w.wake))
+			}
+			if isWoken {
+				<-w.wake
+			}
+		}
+		w.record(time.Now(), found)
+		want("after progress", true)
+		began := w.beginInspection()
+		want("during an inspection", false)
+
+		w.record(began, found)
+		want("without progress", false)
+		if _, isCurrent := w.lastIfCurrent(nil); isCurrent {
+			t.Error("an unfinished scan stands in for a new one")
+		}
+		time.Sleep(fsm.BrokenAfter)
+		want("a little later", true)
+
+		found.IsUnfinished, found.Checked = false, 20
+		w.record(time.Now(), found)
+		time.Sleep(time.Minute)
+		want("at the end", false)
+	})
+}
+
+// TestCountOfExpiredCertificates: an unfinished first scan does not claim that none has expired, and a count that is
+// known lasts through a scan that gets no answer.
+func TestCountOfExpiredCertificates(t *testing.T) {
+	const unknown = -1
+	var w certificateWatcher
+	for i, step := range []struct {
+		found hostcheck.Certificates
+		want  int
+	}{
+		{hostcheck.Certificates{State: fsm.CertificateValid, IsUnfinished: true}, unknown},
+		{hostcheck.Certificates{State: fsm.CertificateValid, IsUnfinished: true, Expired: 1}, 1},
+		{hostcheck.Certificates{State: fsm.CertificateUnchecked, IsUnfinished: true, Expired: 1}, 1},
+		{hostcheck.Certificates{State: fsm.CertificateValid, IsUnfinished: true}, 0},
+		{hostcheck.Certificates{}, unknown},
+		{hostcheck.Certificates{State: fsm.CertificateValid}, 0},
+	} {
+		w.record(time.Now(), step.found)
+		if got := *cmp.Or(w.countExpired(), new(unknown)); got != step.want {
+			t.Errorf("step %d: %d, want %d", i+1, got, step.want)
+		}
 	}
 }

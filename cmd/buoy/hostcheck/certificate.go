@@ -16,7 +16,6 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
-	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -36,6 +35,8 @@ const (
 	// socketTimeout bounds the queries to HAProxy's stats socket and to the metadata service, so that time is left for the
 	// other sources if one of them hangs.
 	socketTimeout = 2 * time.Second
+	// handshakeTimeout bounds a handshake, so that time is left for the other endpoints if one of them hangs.
+	handshakeTimeout = 5 * time.Second
 )
 
 // ErrExpired is wrapped by the error about a certificate that has already expired, so that clients refuse it.
@@ -43,6 +44,9 @@ var ErrExpired = errors.New("the certificate has expired")
 
 // errAbortHandshake ends a TLS handshake on purpose, as soon as the server has shown its certificate.
 var errAbortHandshake = errors.New("handshake aborted after the certificate was received")
+
+// errUnknownName means that the server rejects a name, as HAProxy does with strict-sni.
+var errUnknownName = errors.New("the server has no certificate for this name")
 
 // CheckDefaultCertificate returns an error if clients that name no site get an expired certificate. The default
 // certificate may belong to a retired site, while the certificates of all other sites are valid.
@@ -81,44 +85,6 @@ func detectTCPMode(ctx context.Context, c *config.Config, at netip.AddrPort) (pa
 	return passes, decrypts
 }
 
-// collectServerNames returns the server names whose certificates should be checked. Each name maps to the file in which
-// it was found, or to "" if it comes from a health check.
-//
-// If HAProxy lists its certificates on the stats socket, shown has them by file, and the names come from those that are due
-// for renewal. Otherwise the names come from named, or from HAProxy's configuration.
-func collectServerNames(ctx context.Context, c *config.Config, named map[string]string) (names map[string]string, shown map[string]*x509.Certificate) {
-	shown = map[string]*x509.Certificate{}
-	limit, cancel := context.WithTimeout(ctx, socketTimeout)
-	defer cancel()
-	for _, check := range c.Checks {
-		if check.HAProxy != nil {
-			maps.Copy(shown, healthcheck.Certificates(limit, check.HAProxy.Socket))
-		}
-	}
-	names = map[string]string{}
-	for _, file := range slices.Sorted(maps.Keys(shown)) {
-		if isDueForRenewal(shown[file], time.Now()) {
-			for _, name := range listCertificateNames(shown[file]) {
-				names[name] = file
-			}
-		}
-	}
-	switch {
-	case len(shown) > 0:
-		// HAProxy's own list is complete, so no other source is needed.
-	case named != nil:
-		maps.Copy(names, named)
-	default:
-		names = FindSiteNames(ctx, c, false)
-	}
-	for _, site := range wiring.ListCheckedSites(c) {
-		if site != "" || len(shown) == 0 {
-			names[site] = ""
-		}
-	}
-	return names, shown
-}
-
 // FindSiteNames returns the likely names of sites in HAProxy's files, each mapped to its file. If read is set, it also
 // reads the certificates, which only root may do. The daemon does not read them, because their files contain private
 // keys.
@@ -145,32 +111,16 @@ func FindCheckedHAProxies(ctx context.Context, c *config.Config) (all []*haproxy
 	return all
 }
 
-// checkSiteCertificate returns the certificate for site, if any, and an error if it is due for renewal. It is no error if nothing
-// listens, because the health checks report that. isNamed says that a health check names the site. A name from a file is only a
-// guess, so it is no error either if the server has no certificate for that name.
-func checkSiteCertificate(ctx context.Context, at tlsEndpoint, site string, isNamed bool) (*x509.Certificate, error) {
-	leaf, refused := fetchCertificate(ctx, at, site)
-	matches := leaf != nil && (site == "" || leaf.VerifyHostname(serverNameFor(site)) == nil)
-	switch {
-	case refused && site != "" && isNamed:
-		return nil, remedy.Add(fmt.Errorf("port %d refuses clients of %s: it has no certificate with this name", at.Port(), oneline.Of(site)),
-			`add one to haproxy.cfg, and reload: %s`, reloadHAProxy)
-	case leaf == nil, !matches && !isNamed:
-		return nil, nil
-	case site == "":
-		site = leaf.DNSNames[0] + " (for clients that name no site)"
-	case !matches:
-		site = leaf.DNSNames[0]
-	}
-	return leaf, checkExpiry(leaf, site, at.Port(), time.Now())
-}
+// isAnswer reports whether the error of fetchCertificate leaves it certain what clients of the site get.
+func isAnswer(err error) bool { return err == nil || errors.Is(err, errUnknownName) }
 
-// fetchCertificate returns the certificate that clients of site get, or nil if they get no certificate. refused means
-// that the server rejects the name, as HAProxy does with strict-sni.
-func fetchCertificate(ctx context.Context, at tlsEndpoint, site string) (leaf *x509.Certificate, refused bool) {
+// fetchCertificate returns the certificate that clients of site get, or an error if they get no certificate.
+func fetchCertificate(ctx context.Context, at tlsEndpoint, site string) (leaf *x509.Certificate, err error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", at.String())
 	if err != nil {
-		return nil, false
+		return nil, err
 	}
 	defer socket.Close()
 	// A reset leaves no socket in TIME_WAIT. Thousands of those would make each connect search for a free port.
@@ -188,13 +138,19 @@ func fetchCertificate(ctx context.Context, at tlsEndpoint, site string) (leaf *x
 		},
 	})
 	if err := conn.HandshakeContext(ctx); err != nil {
-		alert, ok := errors.AsType[*net.OpError](err)
-		return leaf, ok && alert.Err.Error() == tls.AlertError(112).Error() // unrecognized_name
+		if leaf != nil {
+			return leaf, nil
+		}
+		const unrecognizedName = tls.AlertError(112)
+		if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Err.Error() == unrecognizedName.Error() {
+			return nil, errUnknownName
+		}
+		return nil, err
 	}
 	// HAProxy would log an error if the connection ended before it has answered.
 	_ = errors.Join(conn.SetDeadline(time.Now().Add(closeTimeout)), conn.CloseWrite())
 	_, _ = io.Copy(io.Discard, conn)
-	return leaf, false
+	return leaf, nil
 }
 
 // listCertificateNames returns the DNS names and IP addresses in a certificate. An old certificate has a single name, in

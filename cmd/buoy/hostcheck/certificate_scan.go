@@ -1,179 +1,229 @@
 package hostcheck
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"maps"
+	"net/netip"
+	"os"
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
-	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/fsm"
-	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
-// retiredAfter is how long after its certificate has expired a site counts as retired. A retired site is not reported as long as
-// another certificate is valid.
-const retiredAfter = 30 * 24 * time.Hour
+// singleInspectionTime is how long InspectCertificates begins new handshakes. The doctor allows a little more.
+const singleInspectionTime = 6 * time.Second
 
-// Certificates describes the certificates that clients get from this machine.
-type Certificates struct {
-	// State says whether any of them is valid. It is "" if no certificate was seen.
-	State fsm.CertificateState
-	// Expired is how many different ones have expired.
-	Expired int
-	// Retired names the file and the site of each one that expired more than retiredAfter ago.
-	Retired []string
-	// ValidUntil is a time until which at least one of them stays valid. It is zero if none is known to be valid.
-	ValidUntil time.Time
-	// NextExpiry is when the first of the valid ones expires. It is zero if none is known to be valid.
-	NextExpiry time.Time
-	// Fault is not nil if a certificate has expired, or will expire soon.
-	Fault error
-	// Recheck reports whether the Fault is unchanged, with a single connection. It is nil if no connection has shown a Fault.
-	Recheck func(context.Context) bool
+// CertificateScan checks the certificates that HAProxy lists, and those that clients get from this machine's port 443.
+//
+// One handshake for each name may take minutes, so the scan consists of short inspections. It goes round the sorted
+// names, and each inspection continues where the last one stopped. A lap is finished when each name has been checked
+// since the last change, such as a reload. A change therefore moves the end of the lap, and never the position.
+//
+// The zero value is ready for use. It is not safe for concurrent use.
+type CertificateScan struct {
+	// What the last inspection has planned and found.
+	config      *config.Config
+	processes   []int
+	sites       []site
+	inspections int
+	last        Certificates
+
+	loads     int                              // how often HAProxy or buoy has been reloaded
+	lap       int                              // the number of the current lap
+	endpoints map[netip.Addr]*endpointProgress // by tlsEndpoint.listener
+	faults    map[faultKey]*certificateFault   // they outlast laps and reloads
+	unreached error                            // about an expired certificate that HAProxy lists
+
+	// The latest and the earliest end of the valid certificates that this lap has seen.
+	validUntil, nextExpiry time.Time
 }
 
-// InspectCertificates looks at the certificates that HAProxy lists, and at those that clients get from this machine's port
-// 443. named is what [FindSiteNames] has returned to root, or nil.
+// endpointProgress says how far the scan has come at one endpoint.
+type endpointProgress struct {
+	next site // the scan continues here, or after it if the name has gone
+	left int  // how many sites the lap still has to check
+	// answered is the last site for which this endpoint has answered a handshake since the last reload, or nil.
+	answered *site
+}
+
+// InspectCertificates runs the first inspection of a new scan. For named, see [CertificateScan.Inspect].
 func InspectCertificates(ctx context.Context, c *config.Config, named map[string]string) Certificates {
-	names, shown := collectServerNames(ctx, c, named)
-	scan := certificateScan{shown: shown, expired: map[string]bool{}}
-	for _, at := range findTLSEndpoints(ctx, c) {
-		for _, site := range slices.Sorted(maps.Keys(names)) {
-			scan.inspectSite(ctx, at, site, names[site])
+	return new(CertificateScan).Inspect(ctx, c, named, singleInspectionTime)
+}
+
+// Inspect continues the scan for about the given duration, or begins the next lap if the last one is finished. It
+// returns all that is known so far. named is what [FindSiteNames] has returned to root, or nil.
+func (s *CertificateScan) Inspect(
+	ctx context.Context, c *config.Config, named map[string]string, duration time.Duration,
+) Certificates {
+	return s.runPlan(ctx, planScan(ctx, c, named), duration)
+}
+
+// runPlan makes the handshakes of one inspection. Known faults come first, so that a renewal shows at once. They have
+// time of their own, so that neither they nor the other sites can keep each other waiting.
+func (s *CertificateScan) runPlan(ctx context.Context, plan *scanPlan, duration time.Duration) Certificates {
+	s.adoptPlan(plan)
+	s.recheckFaults(ctx, plan, time.Now().Add(duration/2))
+	until := time.Now().Add(duration)
+	for i := range plan.endpoints { // The endpoints take turns to be first, in case one of them hangs.
+		s.advance(ctx, plan, plan.endpoints[(s.inspections+i)%len(plan.endpoints)], until)
+	}
+	s.inspections++
+	s.last = s.summarize(ctx, plan)
+	return s.last
+}
+
+// adoptPlan compares the plan with the last one, and begins a new lap if earlier handshakes may be out of date.
+func (s *CertificateScan) adoptPlan(plan *scanPlan) {
+	if !plan.isComplete && plan.config == s.config && len(s.sites) > len(plan.sites) {
+		plan.sites = s.sites // A lap through fewer names would lose the position.
+	}
+	isNewProcess := len(plan.processes) > 0 && !slices.Equal(plan.processes, s.processes)
+	if isNewProcess {
+		s.processes, s.last.ValidUntil = plan.processes, time.Time{}
+	}
+	isReloaded := isNewProcess || plan.config != s.config
+	if isReloaded {
+		s.loads++
+	}
+	hasOneExpired := !s.nextExpiry.IsZero() && time.Now().After(s.nextExpiry)
+	isNewLap := isReloaded || hasOneExpired || s.isLapFinished() || !slices.Equal(plan.sites, s.sites)
+	if isNewLap {
+		s.lap++
+		s.validUntil, s.nextExpiry = time.Time{}, time.Time{}
+	}
+	s.config, s.sites = plan.config, plan.sites
+
+	former := s.endpoints
+	s.endpoints = map[netip.Addr]*endpointProgress{}
+	for _, at := range plan.endpoints {
+		progress, isKnown := former[at.listener]
+		if !isKnown {
+			progress = new(endpointProgress)
 		}
-		scan.findValidListed(ctx, c, at)
+		if isNewLap || !isKnown {
+			progress.left = len(plan.sites)
+		}
+		if isReloaded {
+			progress.answered = nil
+		}
+		s.endpoints[at.listener] = progress
 	}
-
-	result := scan.result
-	result.Expired = len(scan.expired)
-	isValid := func(leaf *x509.Certificate) bool { return !hasExpired(leaf) }
-	hasNoOthers := func(haproxy *haproxycfg.Running) bool { return haproxy.CountCertificates() == len(scan.expired) }
-	switch {
-	case !result.ValidUntil.IsZero():
-		result.State = fsm.CertificateValid
-		return result
-	case ctx.Err() != nil:
-		result.State = fsm.CertificateUnchecked
-	case len(scan.expired) == 0 && scan.unreached == nil:
-		// This machine has no certificate that buoy can see.
-	case len(scan.expired) == 0 && scan.listsAny(isValid):
-		result.State = fsm.CertificateDoubtful // Without a connection, nothing shows which of the listed certificates clients get.
-	case len(shown) > 0, slices.ContainsFunc(FindCheckedHAProxies(ctx, c), hasNoOthers):
-		result.State = fsm.CertificateExpired
-	default: // The expired certificates may belong to retired sites, next to sites whose names buoy does not know.
-		result.State = fsm.CertificateDoubtful
-	}
-	if result.Fault == nil {
-		result.Fault, result.Recheck = cmp.Or(scan.retired, scan.unreached), scan.recheckRetired
-	}
-	return result
 }
 
-// certificateScan is the state of one call of InspectCertificates.
-type certificateScan struct {
-	shown   map[string]*x509.Certificate // the certificates that HAProxy lists, by file
-	expired map[string]bool              // the expired certificates that connections have shown, in DER
-	result  Certificates
-
-	retired        error // about a retired site
-	recheckRetired func(context.Context) bool
-	unreached      error // about a listed certificate that no connection has shown
+// isLapFinished reports whether each site and each fault has had its handshake in this lap.
+func (s *CertificateScan) isLapFinished() bool {
+	isWaiting := func(fault *certificateFault) bool { return fault.triedInLap < s.lap }
+	return s.countLeft() == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(s.faults)), isWaiting)
 }
 
-// inspectSite records the certificate that clients of site get. file is where the name was found, or "" if it comes from a health
-// check.
-func (s *certificateScan) inspectSite(ctx context.Context, at tlsEndpoint, site, file string) {
-	leaf, err := checkSiteCertificate(ctx, at, site, file == "")
-	if errors.Is(err, ErrExpired) {
-		s.expired[string(leaf.Raw)] = true
-	} else if leaf != nil {
+// countLeft returns how many sites the lap still has to check, summed over the endpoints.
+func (s *CertificateScan) countLeft() (left int) {
+	for _, progress := range s.endpoints {
+		left += progress.left
+	}
+	return left
+}
+
+// advance checks the next sites at one endpoint, until the lap is finished there, the time is over, or the endpoint
+// stops answering.
+func (s *CertificateScan) advance(ctx context.Context, plan *scanPlan, at tlsEndpoint, until time.Time) {
+	progress := s.endpoints[at.listener]
+	i, _ := slices.BinarySearchFunc(plan.sites, progress.next, compareSites)
+	needsSpare := sync.OnceValue(func() bool { return plan.lastExpired != nil || s.countExpired() > 0 })
+	for ; progress.left > 0 && time.Now().Before(until); i++ {
+		next := plan.sites[i%len(plan.sites)]
+		fault := s.faults[faultKey{at.listener, next.name}]
+		switch {
+		case next.isSpare && (!s.validUntil.IsZero() || !needsSpare()):
+			// This spares HAProxy a connection, which it would log.
+		case !next.isSpare && fault != nil && fault.triedInLap == s.lap:
+			// recheckFaults has seen to it.
+		default:
+			err := s.checkSite(ctx, plan, at, next)
+			if errors.Is(err, errInterrupted) {
+				return
+			}
+			if errors.Is(err, syscall.ECONNREFUSED) { // Nothing listens, which the health checks report.
+				progress.left = 0
+				return
+			}
+		}
+		progress.left--
+		progress.next = plan.sites[(i+1)%len(plan.sites)]
+	}
+}
+
+// errInterrupted means that an endpoint has hung or stopped answering, so that the handshake must be repeated.
+var errInterrupted = errors.New("the endpoint does not answer")
+
+// checkSite records the certificate that clients of a site get. It returns an error if the handshake has shown nothing.
+func (s *CertificateScan) checkSite(ctx context.Context, plan *scanPlan, at tlsEndpoint, target site) error {
+	leaf, err := s.fetchPatiently(ctx, plan, at, target)
+	if !isAnswer(err) {
+		return err
+	}
+	isServed := leaf != nil && (target.name == "" || leaf.VerifyHostname(serverNameFor(target.name)) == nil)
+	// For a wildcard, buoy has to guess a name, and an SNI filter in a crt-list may admit only other names. That is
+	// unlikely if the guessed name gets another certificate that covers it, such as the old one next to its renewal.
+	mayServeOtherNames := !isServed && target.isSpare && strings.HasPrefix(target.name, "*.")
+	if listed := plan.listed[target.file]; listed != nil && mayServeOtherNames {
+		s.noteValid(listed)
+	}
+	if planned, ok := plan.findSite(target.name); ok {
+		target = planned // A health check may name a spare site too.
+	}
+	if !isServed && target.file != "" { // A name from a file is only a guess, so it need not have a certificate.
+		delete(s.faults, faultKey{at.listener, target.name})
+		return nil
+	}
+	if leaf != nil && !hasExpired(leaf) {
 		s.noteValid(leaf)
 	}
-	if err == nil {
-		return
+	s.recordFault(plan, at, target, leaf)
+	return nil
+}
+
+// fetchPatiently fetches the certificate of a site. If that fails, a handshake for a site that has worked shows whether
+// the endpoint fails for all names, as while HAProxy restarts or limits the rate of connections. The error is then
+// errInterrupted. It is another one if only this name fails, or if the endpoint has never answered, as when it expects
+// the PROXY protocol.
+func (s *CertificateScan) fetchPatiently(
+	ctx context.Context, plan *scanPlan, at tlsEndpoint, target site,
+) (*x509.Certificate, error) {
+	progress := s.endpoints[at.listener]
+	leaf, err := plan.fetch(ctx, at, target.name)
+	if !isAnswer(err) && !isTimeout(err) && progress.answered != nil {
+		if _, err := plan.fetch(ctx, at, progress.answered.name); !isAnswer(err) {
+			return nil, errInterrupted
+		}
+		leaf, err = plan.fetch(ctx, at, target.name)
 	}
-	if file != "" {
-		err = fmt.Errorf("%s: %w", oneline.Of(s.findFile(leaf, file)), err)
-	}
-	recheck := func(ctx context.Context) bool {
-		again, err := checkSiteCertificate(ctx, at, site, file == "")
-		return err != nil && again.Equal(leaf)
-	}
-	inHealthCheck := site != "" && file == ""
 	switch {
-	case !inHealthCheck && time.Since(leaf.NotAfter) > retiredAfter:
-		s.retired, s.recheckRetired = err, recheck
-		name := strings.TrimSpace(fmt.Sprintf("%s (%s)", oneline.Of(s.findFile(leaf, file)), oneline.Of(leaf.DNSNames[0])))
-		if !slices.Contains(s.result.Retired, name) {
-			s.result.Retired = append(s.result.Retired, name)
-		}
-	case s.result.Fault == nil || errors.Is(err, ErrExpired):
-		s.result.Fault, s.result.Recheck = err, recheck
+	case isAnswer(err):
+		progress.answered = &target
+	case isTimeout(err), progress.answered != nil && errors.Is(err, syscall.ECONNREFUSED):
+		return nil, errInterrupted
 	}
+	return leaf, err
 }
 
-// findValidListed looks among the certificates that HAProxy lists for a valid one that clients get. It stops at the first.
-func (s *certificateScan) findValidListed(ctx context.Context, c *config.Config, at tlsEndpoint) {
-	for _, file := range slices.Sorted(maps.Keys(s.shown)) {
-		switch leaf := s.shown[file]; {
-		case !s.result.ValidUntil.IsZero():
-			return
-		case hasExpired(leaf):
-			if slices.Contains(c.Ports, httpsPort) { // HAProxy may listen only at the floating IP, or expect the PROXY protocol.
-				s.unreached = checkExpiry(leaf, listCertificateNames(leaf)[0], httpsPort, time.Now())
-			}
-		case len(s.expired) == 0 && !s.listsAny(hasExpired):
-			s.noteValid(leaf) // This spares HAProxy a connection, which it would log.
-		default: // Clients must really get this certificate: HAProxy may use it only on another port, or towards a server.
-			for _, site := range listCertificateNames(leaf) {
-				s.inspectSite(ctx, at, site, file)
-			}
-			if s.result.ValidUntil.IsZero() && s.mayServeOtherNames(ctx, at, leaf) {
-				s.noteValid(leaf)
-			}
-		}
+// isTimeout reports whether a handshake has ended because of its context or its deadline.
+func isTimeout(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+func (s *CertificateScan) noteValid(leaf *x509.Certificate) {
+	if leaf.NotAfter.After(s.validUntil) {
+		s.validUntil = leaf.NotAfter
 	}
-}
-
-// mayServeOtherNames reports whether clients may get the listed certificate leaf, although buoy has not. For a wildcard, buoy has to
-// guess a name, and an SNI filter in a crt-list may admit only other names. That is unlikely if the guessed name gets another
-// certificate that covers it, such as the old one next to its renewal.
-func (s *certificateScan) mayServeOtherNames(ctx context.Context, at tlsEndpoint, leaf *x509.Certificate) bool {
-	return slices.ContainsFunc(leaf.DNSNames, func(name string) bool {
-		if !strings.HasPrefix(name, "*.") {
-			return false
-		}
-		served, refused := fetchCertificate(ctx, at, name)
-		return refused || (served != nil && served.VerifyHostname(serverNameFor(name)) != nil)
-	})
-}
-
-func (s *certificateScan) noteValid(leaf *x509.Certificate) {
-	if leaf.NotAfter.After(s.result.ValidUntil) {
-		s.result.ValidUntil = leaf.NotAfter
-	}
-	s.result.NextExpiry = fsm.Earliest(s.result.NextExpiry, leaf.NotAfter)
-}
-
-func (s *certificateScan) listsAny(matches func(*x509.Certificate) bool) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(s.shown)), matches)
-}
-
-// findFile returns the file of a certificate that a connection has shown, as far as HAProxy's list tells. Otherwise it returns
-// guess, the file in which the site's name was found. The two differ if several files have that name.
-func (s *certificateScan) findFile(served *x509.Certificate, guess string) string {
-	for _, file := range slices.Sorted(maps.Keys(s.shown)) {
-		listed := s.shown[file]
-		if listed.NotAfter.Equal(served.NotAfter) && slices.Contains(served.DNSNames, listCertificateNames(listed)[0]) {
-			return file
-		}
-	}
-	return guess
+	s.nextExpiry = fsm.Earliest(s.nextExpiry, leaf.NotAfter)
 }

@@ -367,14 +367,21 @@ func TestRecheckNoticesARenewal(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 
-	scan := certificateScan{expired: map[string]bool{}}
-	scan.inspectSite(t.Context(), tlsEndpoint{AddrPort: netip.MustParseAddrPort(server.Listener.Addr().String())}, "www.example.com", "a file")
-	if !scan.result.Recheck(t.Context()) {
+	at := tlsEndpoint{AddrPort: netip.MustParseAddrPort(server.Listener.Addr().String())}
+	found := new(CertificateScan).runPlan(t.Context(), &scanPlan{
+		config: &config.Config{}, endpoints: []tlsEndpoint{at}, fetch: fetchCertificate, isComplete: true,
+		sites: []site{{name: "www.example.com", file: "a file"}},
+	}, time.Hour)
+	if !found.Recheck(t.Context()) {
 		t.Error("the fault has not lasted")
 	}
 	install(60)
-	if scan.result.Recheck(t.Context()) {
+	if found.Recheck(t.Context()) {
 		t.Error("the fault lasts after the renewal")
+	}
+	server.Close()
+	if !found.Recheck(t.Context()) {
+		t.Error("a failed connection counts as a renewal")
 	}
 }
 

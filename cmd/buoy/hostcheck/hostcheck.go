@@ -23,8 +23,8 @@ type Check struct {
 // Interval is the time between two runs of a Check in the daemon.
 const Interval = 5 * time.Minute
 
-// Checks returns the checks for what changes slowly, apart from [InspectCertificates]. Which checks there are depends only on
-// the provider of c.
+// Checks returns the checks for what changes slowly, apart from [CertificateScan]. Which checks there are depends
+// only on the provider of c.
 func Checks(c *config.Config) []Check {
 	checks := []Check{{view.Disk, checkDisk}}
 	if c.Provider.Cloud != nil {
