@@ -2,11 +2,9 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner"
@@ -14,7 +12,6 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
-	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/limits"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -146,26 +143,6 @@ func (d *doctor) examineAdvertisedAddr(ctx context.Context) []Finding {
 			found = append(found, newWarning("arrival", d.listenRemedy(at),
 				"%s does not listen at %s, where the other members check it while the daemon restarts", d.describeBalancer(), at))
 		}
-	}
-	return found
-}
-
-// examineCertificates examines the certificates that clients get from this machine.
-func (d *doctor) examineCertificates(ctx context.Context) []Finding {
-	const check = "certificate"
-	var found []Finding
-	inspected := hostcheck.InspectCertificates(ctx, d.Config, d.AsRoot.Sites)
-	if len(inspected.Retired) > 0 && inspected.State == fsm.CertificateValid {
-		const format = "clients still get long expired certificates, whose sites count as retired: %s. The address does not fail back " +
-			"to a balancer that has more of them than the holder"
-		found = append(found, newOK(check, format, strings.Join(inspected.Retired, ", ")))
-	}
-	err := inspected.Fault
-	if err == nil {
-		err = hostcheck.CheckDefaultCertificate(ctx, d.Config)
-	}
-	if err != nil {
-		found = append(found, newProblemFromError(check, err, "").withCode(view.Certificate, errors.Is(err, hostcheck.ErrExpired)))
 	}
 	return found
 }
