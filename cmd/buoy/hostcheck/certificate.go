@@ -39,6 +39,13 @@ const (
 	handshakeTimeout = 5 * time.Second
 )
 
+// keyExchanges are those that crypto/tls supports by default. With an explicit list, it offers a key share for X25519
+// instead of P-384, whose arithmetic would take half of the scan's processor time.
+var keyExchanges = []tls.CurveID{
+	tls.X25519MLKEM768, tls.SecP256r1MLKEM768, tls.SecP384r1MLKEM1024,
+	tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521,
+}
+
 // ErrExpired is wrapped by the error about a certificate that has already expired, so that clients refuse it.
 var ErrExpired = errors.New("the certificate has expired")
 
@@ -128,6 +135,7 @@ func fetchCertificate(ctx context.Context, at tlsEndpoint, site string) (leaf *x
 	conn := tls.Client(socket, &tls.Config{
 		InsecureSkipVerify: true, // Only the expiry matters, not who has signed the certificate.
 		ServerName:         serverNameFor(site),
+		CurvePreferences:   keyExchanges,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			leaf = new(*state.PeerCertificates[0]) // crypto/tls shares the original between connections.
 			leaf.DNSNames = listCertificateNames(leaf)

@@ -279,6 +279,16 @@ func TestAddressesShareAnEndpoint(t *testing.T) {
 	want("a socket for each address", holder, 2)
 }
 
+// TestServerWithOtherCurves: the handshake works with a HAProxy that accepts none of the key shares that buoy offers.
+func TestServerWithOtherCurves(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "www.example.com"), -1)
+	c := serve(t, dir, "user", "ssl crt DIR curves secp384r1")
+	if err := InspectCertificates(t.Context(), c, nil).Fault; !errors.Is(err, ErrExpired) {
+		t.Errorf("found %v", err)
+	}
+}
+
 // TestNamesInCertificates: the daemon reads no file that may have a key, not even as root.
 func TestNamesInCertificates(t *testing.T) {
 	dir := t.TempDir()
