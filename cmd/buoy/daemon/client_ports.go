@@ -3,11 +3,12 @@ package daemon
 import (
 	"slices"
 
+	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/fsm"
 )
 
 // maxPortRanges limits what a report says about ports. With more ranges, the ports count as unknown.
-const maxPortRanges = 128
+const maxPortRanges = haproxycfg.MaxPortRanges
 
 // portTracker follows at which ports HAProxy serves clients. The zero value is ready for use.
 type portTracker struct {

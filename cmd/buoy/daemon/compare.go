@@ -10,10 +10,7 @@ import (
 // addComparer creates p.comparer, and gives it to a node that could be part of a pair. It does not look at the key `pair`, which a
 // reload may set.
 func (p *parts) addComparer(node *cluster.Config) {
-	p.comparer = wiring.NewComparer(p.current.Load, func() int {
-		process, _ := findHAProxyState(p.monitor.Statuses()) // The monitor is made after the node, and before the node runs.
-		return process
-	})
+	p.comparer = wiring.NewComparer(p.current.Load, &p.haproxySites)
 	if p.comparer != nil && p.cfg.Provider.Cloud != nil {
 		node.Compare, node.PrepareComparison = p.comparer.Compare, p.comparer.ChooseSite
 	}

@@ -3,16 +3,21 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/network"
+	"github.com/buoy-lb/buoy/internal/processors"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/internal/wakeup"
 )
@@ -34,9 +39,12 @@ type installationWatcher struct {
 	leaderUnreached chan<- struct{}
 	reportPorts     func(*fsm.ClientPorts)
 	monitor         *monitorTracker
+	sites           *wiring.HAProxySites
+	log             hclog.Logger
 	hasRead         func() // is called after each attempt to read haproxy.cfg
 
 	ports      portTracker
+	isTooLarge bool         // haproxy.cfg was, at the last attempt to read it
 	localAddrs []netip.Addr // the local address of each floating IP; nil until the metadata service has answered
 	seen       []netip.Addr // the local addresses that have been on an interface of this machine
 }
@@ -63,29 +71,44 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 			w.localAddrs = localAddrs
 		}
 	}
+	defer processors.Borrow()() // The questions below take long with thousands of binds.
 	process, cause := findHAProxyState(w.checks())
 	in := hostcheck.Installation{
-		Config: cfg, LocalAddrs: w.localAddrs, HAProxy: hostcheck.ReadHAProxy(process), Cause: cause,
+		Config: cfg, LocalAddrs: w.localAddrs, HAProxy: w.readHAProxy(process), Cause: cause,
 		Balancers: hostcheck.Balancers(status), BridgeInUse: status.BridgeInUse(),
 	}
-	if process != 0 { // When HAProxy has died, the failover needs the ports that it had.
+	// When HAProxy has died, even while its file was parsed, the failover needs the ports that it had.
+	if now, _ := findHAProxyState(w.checks()); process != 0 && process == now {
 		w.reportPorts(w.ports.update(process, in, status.Holds(own)))
 		if cfg.FindsMonitor() {
 			w.monitor.update(ctx, process, in)
 		}
 		w.hasRead()
+		w.sites.Update(process, in.HAProxy)
 	}
 	if !isMember {
 		return found
 	}
 	found = slices.Concat(found, w.trackLocalAddrs(cfg), in.CompareWithCheck())
-	if plan, known := in.PlanBridge(); known {
-		found = append(found, in.CheckBridge(plan)...)
+	if state, known := in.JudgeBridge(); known {
+		found = append(found, in.CheckBridge(state)...)
 	}
 	if w.bridge.lastReport() == nil && (in.BridgeInUse || w.bridge.hasWorked()) && hostcheck.IsUnitEnabled("", "buoy-bridge.service") {
 		found = append(found, hostcheck.StoppedBridge(cfg.Node.ID))
 	}
 	return found
+}
+
+// readHAProxy returns the HAProxy with this process ID, or nil if its files cannot be read. It logs a warning when they
+// have become too large.
+func (w *installationWatcher) readHAProxy(process int) *haproxycfg.Running {
+	haproxy, err := hostcheck.ReadHAProxy(process)
+	_, isTooLarge := errors.AsType[haproxycfg.SizeError](err)
+	if isTooLarge && !w.isTooLarge {
+		w.log.Warn("buoy does not watch haproxy.cfg", "error", err, "advice", hostcheck.AdviceShrinkHAProxy)
+	}
+	w.isTooLarge = isTooLarge
+	return haproxy
 }
 
 // trackLocalAddrs records which local addresses this machine has. It returns a finding for each address that the machine

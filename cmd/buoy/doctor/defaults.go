@@ -22,7 +22,8 @@ func (d *doctor) findDefaultMonitor(ctx context.Context, check *config.HAProxyCh
 	if process == 0 {
 		return healthcheck.FoundMonitor{}
 	}
-	in := hostcheck.Installation{Config: d.Config, HAProxy: hostcheck.ReadHAProxy(process)}
+	in := hostcheck.Installation{Config: d.Config}
+	in.HAProxy, _ = hostcheck.ReadHAProxy(process) // Without the file, the daemon has no URL either.
 	return healthcheck.FoundMonitor{URL: in.FindMonitorURL(ctx), Process: process}
 }
 
@@ -43,7 +44,7 @@ func (d *doctor) listDefaultPorts() []uint16 {
 		return nil
 	}
 	in := d.installation()
-	in.HAProxy = hostcheck.ReadHAProxy(d.healthResults().process)
+	in.HAProxy, _ = hostcheck.ReadHAProxy(d.healthResults().process) // Without the file, no port is known.
 	if _, known := in.ListClientPorts(); !known {
 		return nil
 	}

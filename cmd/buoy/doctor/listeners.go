@@ -49,8 +49,8 @@ func (d *doctor) examineSitePorts(findsPorts bool) []Finding {
 	if _, known := in.ListClientPorts(); !known {
 		return nil // A bind line may have any port, so another list of ports would be a guess.
 	}
-	plan := haproxy.Propose(in.HAProxyHost())
-	if len(plan.Ports) == 0 {
+	proposed, omitted := haproxy.ListProposedPorts(in.HAProxyHost())
+	if len(proposed) == 0 {
 		return []Finding{newWarning("arrival", "see which frontend is disabled, or has no servers; if it binds to a host name or an interface, list its port under `ports`",
 			"HAProxy serves no clients: in %s, port %s only answers the check", haproxy.Path, haproxycfg.FormatPorts(ports))}
 	}
@@ -61,7 +61,7 @@ func (d *doctor) examineSitePorts(findsPorts bool) []Finding {
 	switch {
 	case findsPorts && len(unbound) == 0:
 		return nil
-	case !slices.ContainsFunc(plan.Ports, isNamed) && !slices.ContainsFunc(plan.OmittedPorts, isNamed):
+	case !slices.ContainsFunc(proposed, isNamed) && !slices.ContainsFunc(omitted, isNamed):
 		harm = "it would not notice that the site is down"
 	case len(unbound) > 0:
 		harm = "it takes the lack of " + haproxycfg.DescribePorts(unbound, " and ") + " for a fault"
@@ -70,7 +70,7 @@ func (d *doctor) examineSitePorts(findsPorts bool) []Finding {
 	default:
 		return nil
 	}
-	sites := haproxycfg.FormatPorts(plan.Ports)
+	sites := haproxycfg.FormatPorts(proposed)
 	f := newWarning("arrival", fmt.Sprintf("unless that is intended, write `ports: [%s]` in %s, which this offers to do: %q", sites, d.Path, "sudo buoy setup"),
 		"HAProxy serves clients at port %s, but buoy tests port %s: %s", sites, haproxycfg.FormatPorts(ports), harm)
 	f.Repair = view.RepairPortList

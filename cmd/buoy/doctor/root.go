@@ -47,5 +47,11 @@ func ExamineAsRoot(ctx context.Context, cfg *config.Config) AsRoot {
 func findHAProxy(ctx context.Context, cfg *config.Config) *haproxycfg.Running {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	return cmp.Or(hostcheck.FindCheckedHAProxies(ctx, cfg)...)
+	shared := cmp.Or(hostcheck.FindCheckedHAProxies(ctx, cfg)...)
+	if shared == nil {
+		return nil
+	}
+	// The doctor needs the text too, which it may be unable to read later. findInstallation reports an error.
+	haproxy, _ := haproxycfg.FindByPID(shared.PID)
+	return haproxy
 }

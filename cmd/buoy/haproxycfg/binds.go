@@ -1,6 +1,7 @@
 package haproxycfg
 
 import (
+	"cmp"
 	"net/netip"
 	"os"
 	"regexp"
@@ -25,7 +26,7 @@ var otherProtocol = regexp.MustCompile(`^(/|unix@|uxst@|uxdg@|abns|udp|quic|dgra
 
 // readBinds returns the TCP addresses of the section's bind lines, except those for another network namespace.
 func (s *section) readBinds() (all []bind) {
-	for _, l := range s.findLines("bind") {
+	for _, l := range s.findKeptLines("bind") {
 		if l.hasOption("namespace") {
 			continue
 		}
@@ -79,8 +80,10 @@ func (b bind) hasKnownAddress() bool {
 
 // isWildcardFor reports whether the bind listens at all addresses of the family of ip.
 func (b bind) isWildcardFor(ip netip.Addr) bool {
-	dualStack := b.addr.Is6() && !b.hasOption("v6only")
-	return b.addr.IsUnspecified() && !b.hasOption("interface") && (b.addr.Is4() == ip.Is4() || dualStack)
+	if !b.addr.IsUnspecified() || b.hasOption("interface") {
+		return false
+	}
+	return b.addr.Is4() == ip.Is4() || (b.addr.Is6() && !b.hasOption("v6only"))
 }
 
 // acceptsPlainHTTP reports whether a client can send HTTP/1 to the bind, without TLS or a PROXY header.
@@ -98,37 +101,61 @@ func (b bind) acceptsAnonymousHTTP() bool {
 	return b.hasOption("ssl") && !slices.ContainsFunc(obstacles, b.hasOption)
 }
 
-// indexBinds adds the binds to the indexes that findBinds searches.
+// indexBinds collects the binds of all sections, and builds the indexes that findBinds searches.
 func (f *file) indexBinds() {
-	for _, b := range f.binds {
-		if b.firstPort < b.lastPort {
-			f.rangedBinds = append(f.rangedBinds, b)
-			continue
-		}
-		at := netip.AddrPortFrom(b.addr, uint16(b.firstPort))
-		f.byAddress[at] = append(f.byAddress[at], b)
+	count := 0
+	for _, s := range f.sections {
+		count += len(s.binds)
 	}
+	f.binds = make([]bind, 0, count)
+	for _, s := range f.sections {
+		first := len(f.binds)
+		f.binds = append(f.binds, s.binds...)
+		s.binds = slices.Clip(f.binds[first:]) // Both lists share their memory.
+	}
+	for i, b := range f.binds {
+		if b.firstPort < b.lastPort {
+			f.rangedBinds = append(f.rangedBinds, &f.binds[i])
+		} else {
+			f.singleBinds = append(f.singleBinds, &f.binds[i])
+		}
+	}
+	slices.SortStableFunc(f.singleBinds, compareBinds)
+}
+
+// compareBinds orders binds by their first port, and then by their address.
+func compareBinds(a, b *bind) int { return cmp.Or(a.firstPort-b.firstPort, a.addr.Compare(b.addr)) }
+
+// findSingleBinds returns the binds that have exactly this address, and only this port.
+func (f *file) findSingleBinds(ip netip.Addr, port int) []*bind {
+	wanted := &bind{addr: ip, firstPort: port}
+	first, _ := slices.BinarySearchFunc(f.singleBinds, wanted, compareBinds)
+	end := first
+	for end < len(f.singleBinds) && compareBinds(f.singleBinds[end], wanted) == 0 {
+		end++
+	}
+	return f.singleBinds[first:end]
 }
 
 // findBinds returns the binds that get connections to ip and port: the binds for exactly this address or, if there are none,
 // the wildcard binds.
 func (f *file) findBinds(ip netip.Addr, port int) []bind {
-	candidates := [][]bind{f.rangedBinds}
+	candidates := [][]*bind{f.rangedBinds}
 	for _, a := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
 		if a != ip {
-			candidates = append(candidates, f.byAddress[netip.AddrPortFrom(a, uint16(port))])
+			candidates = append(candidates, f.findSingleBinds(a, port))
 		}
 	}
 	var exact, all []bind
-	for _, binds := range append(candidates, f.byAddress[netip.AddrPortFrom(ip, uint16(port))]) {
+	for _, binds := range append(candidates, f.findSingleBinds(ip, port)) {
 		for _, b := range binds {
 			switch {
 			case port < b.firstPort || port > b.lastPort:
 				continue
 			case b.addr == ip:
-				exact = append(exact, b)
+				exact = append(exact, *b)
 			case b.isWildcardFor(ip):
-				all = append(all, b)
+				all = append(all, *b)
 			}
 		}
 	}
@@ -149,8 +176,9 @@ func (b bind) formatForAddress(ip netip.Addr) string {
 
 // copyableOptions returns the options of the bind line that also apply to another address, as the file spells them.
 func (b bind) copyableOptions() (all []string) {
-	for i := 2; i < len(b.words); i++ {
-		switch w := b.words[i]; w.text {
+	words := slices.Collect(b.wordsFrom(2))
+	for i := 0; i < len(words); i++ {
+		switch w := words[i]; w.text {
 		case "name", "id", "interface":
 			i++ // The option's value is left out too.
 		case "v4v6", "v6only", "transparent":

@@ -1,6 +1,8 @@
 package haproxycfg
 
 import (
+	"fmt"
+	"iter"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,11 +14,54 @@ const signature = "# buoy setup --bridge"
 // BridgeState says how well the file serves the bridge on this machine, before the lines of the Plan are added. A Plan may
 // have lines although nothing is wrong on this machine: these lines make a copy of the file right for the other balancers.
 type BridgeState struct {
-	Begun       bool // the file has a line for the PROXY protocol from other balancers
-	LacksBind   bool // a port is not open at the private address
-	LacksHeader bool // a frontend certainly does not expect the PROXY protocol from each other balancer
+	NoClients        bool // no frontend serves clients of the floating IPs, so the bridge cannot help
+	Begun            bool // the file has a line for the PROXY protocol from other balancers
+	LacksBind        bool // a port is not open at the private address
+	LacksHeader      bool // a frontend certainly does not expect the PROXY protocol from each other balancer
+	MisjudgesClients bool // rules would take relayed clients for the balancer that relays them
 	// addresses that setup's lines allow to send the PROXY protocol, but that are not balancers
 	Strangers []netip.Addr
+}
+
+// JudgeBridge returns how well the file serves the bridge. balancers are the private addresses of all balancers. ok is
+// false if a [Cache] has returned r, and the file has changed since.
+func (r *Running) JudgeBridge(h Host, balancers []netip.Addr) (state BridgeState, ok bool) {
+	all := h.listBalancers(balancers)
+	question := fmt.Sprint(h.Private, h.LocalAddrs, h.Ports, h.Ports == nil, all)
+	return searchText(r, &r.bridge, question, func(f *file) BridgeState { return f.judgeBridge(h, all) })
+}
+
+// judgeBridge is JudgeBridge for the result of listBalancers.
+func (f *file) judgeBridge(h Host, all []netip.Addr) (state BridgeState) {
+	sites, others := f.findClientBinds(h), excludeAddr(all, h.Private)
+	state.NoClients = len(sites) == 0
+	state.LacksBind = slices.ContainsFunc(sites, func(b bind) bool {
+		return b.firstPort > 0 && len(f.findBinds(h.Private, b.firstPort)) == 0
+	})
+	for _, s := range listSections(sites) {
+		signed, byHand := s.findExpectProxyLines()
+		expected := s.expectsProxyFrom(slices.Concat(signed, byHand), others, h.Private)
+		state.Begun = state.Begun || len(signed)+len(byHand) > 0
+		state.LacksHeader = state.LacksHeader || (!expected && !s.mayExpectProxyOtherwise(byHand))
+		state.MisjudgesClients = state.MisjudgesClients || s.misjudgesClients(h, others)
+		state.noteStrangers(s, signed, all, h.Private)
+	}
+	return state
+}
+
+// listBalancers returns the sorted addresses of the balancers, with this machine's among them.
+func (h Host) listBalancers(balancers []netip.Addr) []netip.Addr {
+	all := append(slices.Clone(balancers), h.Private)
+	slices.SortFunc(all, netip.Addr.Compare)
+	return slices.Compact(all)
+}
+
+// listSections returns each section of the binds once. The binds must be in the order of the file.
+func listSections(binds []bind) (sections []*section) {
+	for _, b := range binds {
+		sections = append(sections, b.section)
+	}
+	return slices.Compact(sections)
 }
 
 // ProposeBridge returns the lines that let the balancers relay clients to each other, and the rules that would take relayed
@@ -27,31 +72,27 @@ type BridgeState struct {
 // socket has told it.
 func (r *Running) ProposeBridge(h Host, balancers []netip.Addr) Plan {
 	p := r.newPlan()
-	sites := p.file.findClientBinds(h)
+	sites, all := p.file.findClientBinds(h), h.listBalancers(balancers)
+	p.Bridge = p.file.judgeBridge(h, all)
 	p.Ports, p.OmittedPorts = listPorts(sites)
 	if len(sites) == 0 {
 		p.leaveToOperator("no frontend serves clients")
 		return *p
 	}
-	all := append(slices.Clone(balancers), h.Private)
-	slices.SortFunc(all, netip.Addr.Compare)
-	all = slices.Compact(all)
 	others := excludeAddr(all, h.Private)
 
 	p.addBinds(sites, []netip.Addr{h.Private})
-	p.Bridge.LacksBind = len(p.Added) > 0
 	if p.file.canBeCopied() {
 		p.addBinds(sites, others)
 	}
-	var done []*section
-	for _, b := range sites {
-		if slices.Contains(done, b.section) {
-			continue
-		}
-		done = append(done, b.section)
-		p.addExpectProxyLines(b.section, all, h.Private)
-		if len(others) > 0 {
-			p.correctRules(b.section, h, others)
+	isListed := map[Line]bool{} // Sections may share their defaults, whose rules are listed once.
+	for _, s := range listSections(sites) {
+		p.addExpectProxyLines(s, all, h.Private)
+		for _, l := range s.correctRules(h, others) {
+			if !isListed[l] {
+				isListed[l] = true
+				p.Rules = append(p.Rules, l)
+			}
 		}
 	}
 	p.finish()
@@ -61,7 +102,7 @@ func (r *Running) ProposeBridge(h Host, balancers []netip.Addr) Plan {
 // AcceptsProxyAt reports whether the bind lines for this address have accept-proxy, so that every client must send the PROXY
 // protocol there.
 func (r *Running) AcceptsProxyAt(at netip.AddrPort) bool {
-	binds := parseFile(r.content, r.env).findBinds(at.Addr(), int(at.Port()))
+	binds := r.parse().findBinds(at.Addr(), int(at.Port()))
 	return len(binds) > 0 && !slices.ContainsFunc(binds, func(b bind) bool { return !b.hasOption("accept-proxy") })
 }
 
@@ -82,7 +123,7 @@ func (f *file) findClientBinds(h Host) (found []bind) {
 		local := slices.Contains(h.LocalAddrs, b.addr)
 		certain := b.addr.IsUnspecified() || (local && b.addr != h.Private)
 		possible := local || !b.addr.IsValid()
-		if certain || (possible && f.hasSite(b.section) && !h.ignores(b)) {
+		if certain || (possible && b.section.hasSite && !h.ignores(b)) {
 			found = append(found, b)
 		}
 	}
@@ -93,22 +134,8 @@ func (f *file) findClientBinds(h Host) (found []bind) {
 // the other balancers. A single line for all would also expect it from programs on the machine itself. The lines replace the
 // lines that setup has written for an earlier set of members. If the operator's own lines are sufficient, nothing is added.
 func (p *Plan) addExpectProxyLines(s *section, all []netip.Addr, private netip.Addr) {
-	var signed, byHand []line
-	for _, l := range s.findLines("tcp-request", "connection", "expect-proxy", "layer4") {
-		if strings.HasSuffix(strings.TrimSpace(p.file.lines[l.index]), signature) {
-			signed = append(signed, l)
-		} else {
-			byHand = append(byHand, l)
-		}
-	}
-	others := excludeAddr(all, private)
-	expected := s.expectsProxyFrom(slices.Concat(signed, byHand), others, private)
-	p.Bridge.Begun = p.Bridge.Begun || len(signed)+len(byHand) > 0
-	if !expected && !s.mayExpectProxyOtherwise(byHand) {
-		p.Bridge.LacksHeader = true
-	}
-	p.noteStrangers(s, signed, all, private)
-	if expected && len(signed) == 0 {
+	signed, byHand := s.findExpectProxyLines()
+	if len(signed) == 0 && s.expectsProxyFrom(byHand, excludeAddr(all, private), private) {
 		return
 	}
 
@@ -130,15 +157,23 @@ func (p *Plan) addExpectProxyLines(s *section, all []netip.Addr, private netip.A
 		if len(missing) > 0 {
 			text, missing = missing[0], missing[1:]
 		}
-		old := strings.TrimSpace(p.file.lines[outdated.index])
-		p.Added = append(p.Added, Line{
-			Section: s.formatTitle(), Text: text, Old: old,
-			after: outdated.index, indent: p.file.indentOf(outdated.index),
-		})
+		p.Added = append(p.Added, s.newReplacement(outdated, text))
 	}
 	for _, text := range missing {
 		p.addLine(s, after, text)
 	}
+}
+
+// findExpectProxyLines returns the section's expect-proxy rules: those that setup has written, and the operator's.
+func (s *section) findExpectProxyLines() (signed, byHand []line) {
+	for l := range s.readConnectionRules("expect-proxy", "layer4") {
+		if strings.HasSuffix(strings.TrimSpace(l.text), signature) {
+			signed = append(signed, l)
+		} else {
+			byHand = append(byHand, l)
+		}
+	}
+	return signed, byHand
 }
 
 // expectsProxyFrom reports whether the lines together expect the PROXY protocol from each of the other balancers at the
@@ -157,7 +192,7 @@ func (s *section) expectsProxyFrom(lines []line, others []netip.Addr, private ne
 // file, by its defaults, or by a bind line.
 func (s *section) mayExpectProxyOtherwise(byHand []line) bool {
 	for in := s.defaults; in != nil; in = in.defaults {
-		if in.findLines("tcp-request", "connection", "expect-proxy") != nil {
+		for range in.readConnectionRules("expect-proxy") {
 			return true
 		}
 	}
@@ -167,11 +202,12 @@ func (s *section) mayExpectProxyOtherwise(byHand []line) bool {
 
 // noteStrangers records the addresses that the signed lines allow to send the PROXY protocol to this machine, but that are
 // not balancers.
-func (p *Plan) noteStrangers(s *section, signed []line, all []netip.Addr, private netip.Addr) {
+func (b *BridgeState) noteStrangers(s *section, signed []line, all []netip.Addr, private netip.Addr) {
 	for _, l := range signed {
 		for _, from := range s.sourceNetworks(l) {
-			if s.appliesAt(l, private) && !slices.Contains(all, from.Addr()) && !slices.Contains(p.Bridge.Strangers, from.Addr()) {
-				p.Bridge.Strangers = append(p.Bridge.Strangers, from.Addr())
+			isNew := !slices.Contains(all, from.Addr()) && !slices.Contains(b.Strangers, from.Addr())
+			if isNew && s.appliesAt(l, private) {
+				b.Strangers = append(b.Strangers, from.Addr())
 			}
 		}
 	}
@@ -200,7 +236,7 @@ func formatAddrs(ips []netip.Addr) string {
 
 // sourceNetworks returns the source networks that the tcp-request rule l matches, directly or through a named acl.
 func (s *section) sourceNetworks(l line) []netip.Prefix {
-	if len(l.words) <= 4 {
+	if l.wordAt(4) == "" {
 		// A rule without a condition matches all sources.
 		return []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
 	}
@@ -210,18 +246,24 @@ func (s *section) sourceNetworks(l line) []netip.Prefix {
 // findNetworks returns the networks that follow the word fetch ("src" or "dst") in the condition of the tcp-request rule l,
 // and in the acls that the condition names.
 func (s *section) findNetworks(l line, fetch string) (found []netip.Prefix) {
-	words := l.words[min(4, len(l.words)):]
-	for _, acl := range s.findLines("acl") {
-		if l.hasOption(acl.wordAt(1)) {
-			words = slices.Concat(words, acl.words[2:])
+	follows := false
+	collect := func(words iter.Seq[word]) {
+		for w := range words {
+			if follows {
+				if network, err := parseNetwork(w.text); err == nil {
+					found = append(found, network)
+					continue
+				}
+			}
+			follows = w.text == fetch
 		}
 	}
-	follows := false
-	for _, w := range words {
-		if network, err := parseNetwork(w.text); follows && err == nil {
-			found = append(found, network)
-		} else {
-			follows = w.text == fetch
+	collect(l.wordsFrom(4))
+	if names := listACLNames(l); len(names) > 0 {
+		for acl := range s.readLines("acl") {
+			if slices.Contains(names, acl.wordAt(1)) {
+				collect(acl.wordsFrom(2))
+			}
 		}
 	}
 	return found

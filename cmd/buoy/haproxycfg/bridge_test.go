@@ -70,6 +70,7 @@ func TestProposeBridge(t *testing.T) {
 	} {
 		balancers := privateAddresses(4, 2, 3)
 		p := configured(test.old).ProposeBridge(host, balancers)
+		test.state.MisjudgesClients = strings.Contains(test.old, reject)
 		if got, want := p.renderFile(), cmp.Or(test.want, test.old); got != want || p.ManualReason != "" || !reflect.DeepEqual(p.Bridge, test.state) {
 			t.Errorf("%s: %+v, got\n%s\nwant\n%s\n%s", name, p.Bridge, got, want, p.ManualReason)
 		}

@@ -22,7 +22,7 @@ func (r *Running) CountCertificates() int {
 		switch _, err := os.ReadDir(file.path); {
 		case err == nil, accompanyingSuffix.MatchString(file.path):
 			// The files in a folder are listed too, and a key is not another certificate.
-		case errors.Is(err, syscall.ENOTDIR), certificateSuffix.MatchString(file.path):
+		case errors.Is(err, syscall.ENOTDIR), trimCertificateEndings(file.path) != file.path:
 			paths[file.path] = true
 		default:
 			return 0
@@ -33,7 +33,7 @@ func (r *Running) CountCertificates() int {
 
 // findCertificateFiles returns the certificates that the frontends use. For a folder, it also returns the files in it.
 func (r *Running) findCertificateFiles() (files []certificateFile) {
-	f := parseFile(r.content, r.env)
+	f := r.parse()
 	base := ""
 	for _, s := range f.sections {
 		if s.kind == "global" {
@@ -62,7 +62,7 @@ func (r *Running) findCertificateFiles() (files []certificateFile) {
 // is a path, or a reference to a crt-store such as @web/shop.
 func (r *Running) listUsedCertificates(f *file) (names []string) {
 	for _, s := range f.sections {
-		for _, l := range append(s.findLines("bind"), s.findLines("ssl-f-use")...) {
+		for _, l := range append(s.findKeptLines("bind"), s.findKeptLines("ssl-f-use")...) {
 			names = append(names, f.listOptionValues(l, "default-crt")...)
 			names = append(names, f.listOptionValues(l, "crt")...)
 			for _, list := range f.listOptionValues(l, "crt-list") {
@@ -81,8 +81,8 @@ func readCertificateList(path string) (names []string) {
 		return []string{"@unknown"}
 	}
 	for entry := range strings.Lines(string(list)) {
-		if words, _ := splitWords(entry); len(words) > 0 {
-			names = append(names, words[0].text)
+		if first, _ := cutWord(entry); first.raw != "" {
+			names = append(names, strings.Clone(first.text)) // A part would keep the whole list in memory.
 		}
 	}
 	return names
@@ -96,7 +96,7 @@ func (r *Running) indexStoredCertificates(f *file, globalBase string) map[string
 		if s.kind != "crt-store" {
 			continue
 		}
-		for _, l := range s.findLines("load") {
+		for _, l := range s.findKeptLines("load") {
 			crt, alias := cmp.Or(f.listOptionValues(l, "crt")...), cmp.Or(f.listOptionValues(l, "alias")...)
 			name := "@" + s.name + "/" + cmp.Or(alias, strings.TrimPrefix(crt, "/"))
 			if s.name == "" && alias == "" {
@@ -110,15 +110,13 @@ func (r *Running) indexStoredCertificates(f *file, globalBase string) map[string
 
 // findCertificateBase returns the section's crt-base, or inherited if it has none.
 func (s *section) findCertificateBase(inherited string) string {
-	return cmp.Or(os.Expand(s.findSetting("crt-base"), s.file.lookupVariable), inherited)
+	return cmp.Or(os.Expand(s.certificateBase, s.file.lookupVariable), inherited)
 }
 
 // listOptionValues returns the word after each occurrence of the option in a line, with its variables expanded.
 func (f *file) listOptionValues(l line, option string) (values []string) {
-	for i, w := range l.words[:len(l.words)-1] {
-		if w.text == option {
-			values = append(values, os.Expand(l.wordAt(i+1), f.lookupVariable))
-		}
+	for _, value := range l.listValues(option) {
+		values = append(values, os.Expand(value, f.lookupVariable))
 	}
 	return values
 }

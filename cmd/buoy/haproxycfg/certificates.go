@@ -11,34 +11,42 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/buoy-lb/buoy/internal/processors"
 	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
-var (
-	hostName = regexp.MustCompile(`(?i)^(\*\.)?([a-z0-9-]+\.)+[a-z]{2,}$`)
-	// hostCondition matches a line with hdr(host), ssl_fc_sni or the like.
-	hostCondition = regexp.MustCompile(`(?i)host|_sni`)
-	// certificateSuffix matches what follows the name of a site in the name of its certificate's file.
-	certificateSuffix = regexp.MustCompile(`(\.(pem|crt|cer|cert|rsa|ecdsa))+$`)
-	// accompanyingSuffix matches the files that HAProxy loads along with a certificate.
-	accompanyingSuffix = regexp.MustCompile(`\.(key|issuer|ocsp|sctl)$`)
-)
+// accompanyingSuffix matches the files that HAProxy loads along with a certificate.
+var accompanyingSuffix = regexp.MustCompile(`\.(key|issuer|ocsp|sctl)$`)
 
 // FindSiteNames returns likely host names of sites, each with the file in which it was found. The names come from lines with
 // hdr(host) or SNI, from the paths and aliases of certificates and, if read is set, from the certificates that this process may read.
 func (r *Running) FindSiteNames(read bool) map[string]string {
 	names := map[string]string{}
+	r.visitSiteNames(read, func(name, file string) { names[name] = file })
+	return names
+}
+
+// ListFirstSiteNames returns the alphabetically first names of FindSiteNames(false), at most limit of them.
+func (r *Running) ListFirstSiteNames(limit int) (names []string) {
+	r.visitSiteNames(false, func(name, _ string) {
+		if at, isListed := slices.BinarySearch(names, name); !isListed && at < limit {
+			names = slices.Insert(names, at, name)
+			names = names[:min(len(names), limit)]
+		}
+	})
+	return names
+}
+
+// visitSiteNames calls visit for each name of FindSiteNames. If a name comes again, its last file counts.
+func (r *Running) visitSiteNames(read bool, visit func(name, file string)) {
+	defer processors.Borrow()()
+	for name := range r.parse().hostNames.unpack() {
+		visit(name, r.Path)
+	}
 	add := func(file string, words ...string) {
 		for _, w := range words {
-			if name := certificateSuffix.ReplaceAllString(w, ""); hostName.MatchString(name) {
-				names[name] = file
-			}
-		}
-	}
-	for line := range strings.Lines(r.content) {
-		if words, _ := splitWords(line); hostCondition.MatchString(line) {
-			for _, w := range words {
-				add(r.Path, w.text)
+			if name, ok := parseSiteName(w); ok {
+				visit(name, file)
 			}
 		}
 	}
@@ -59,14 +67,13 @@ func (r *Running) FindSiteNames(read bool) map[string]string {
 	for _, file := range slices.SortedFunc(maps.Keys(leaves), latestFirst) {
 		add(file, append(leaves[file].DNSNames, leaves[file].Subject.CommonName)...)
 	}
-	return names
 }
 
 // PassesOn reports whether HAProxy forwards connections to this address to a server without reading a request, as in TCP
 // mode. decrypts reports whether HAProxy completes a TLS handshake first.
 func (r *Running) PassesOn(at netip.AddrPort) (passes, decrypts bool) {
-	for _, b := range parseFile(r.content, r.env).findBinds(at.Addr(), int(at.Port())) {
-		passes = passes || b.section.findSetting("mode") != "http"
+	for _, b := range r.parse().findBinds(at.Addr(), int(at.Port())) {
+		passes = passes || b.section.mode != "http"
 		decrypts = decrypts || b.hasOption("ssl")
 	}
 	return passes, decrypts
@@ -75,8 +82,8 @@ func (r *Running) PassesOn(at netip.AddrPort) (passes, decrypts bool) {
 // ServesHTTPAt reports whether HAProxy itself reads HTTP/1 at this address and, if so, whether a TLS handshake and a header of
 // the PROXY protocol come first.
 func (r *Running) ServesHTTPAt(at netip.AddrPort) (serves, decrypts, acceptsProxy bool) {
-	binds := parseFile(r.content, r.env).findBinds(at.Addr(), int(at.Port()))
-	if len(binds) == 0 || binds[0].section.findSetting("mode") != "http" || binds[0].hasOption("proto") {
+	binds := r.parse().findBinds(at.Addr(), int(at.Port()))
+	if len(binds) == 0 || binds[0].section.mode != "http" || binds[0].hasOption("proto") {
 		return false, false, false
 	}
 	return true, binds[0].hasOption("ssl"), binds[0].hasOption("accept-proxy")

@@ -3,13 +3,16 @@ package haproxycfg
 import (
 	"context"
 	"errors"
+	"iter"
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/buoy-lb/buoy/internal/limits"
 )
 
-// Size returns the length of HAProxy's configuration in bytes.
-func (r *Running) Size() int { return len(r.content) }
+// MaxPortRanges is how many ranges of ports the members can compare.
+const MaxPortRanges = 128
 
 // HasSocket reports whether the file names this Unix stats socket.
 func (r *Running) HasSocket(path string) bool {
@@ -17,59 +20,66 @@ func (r *Running) HasSocket(path string) bool {
 	return slices.ContainsFunc(r.Sockets(), func(named string) bool { return inRun(named) == inRun(path) })
 }
 
-// Mentions reports whether a line of the file, outside of comments, has this word.
-func (r *Running) Mentions(text string) bool {
-	for raw := range strings.Lines(r.content) {
-		if !strings.Contains(raw, text) {
-			continue
-		}
-		if words, _ := splitWords(raw); slices.ContainsFunc(words, func(w word) bool { return w.text == text }) {
-			return true
-		}
+// Mentions reports whether a line of the file, outside of comments, has this path as a word. It also reports true if
+// that cannot be known.
+func (r *Running) Mentions(path string) bool {
+	if slices.ContainsFunc(r.parse().sections, func(s *section) bool { return s.monitorURI == path }) {
+		return true
 	}
-	return false
+	found, ok := searchText(r, &r.mention, path, func(f *file) bool {
+		for raw := range strings.Lines(f.text) {
+			if strings.Contains(raw, path) && (line{text: raw}).hasWord(0, path) {
+				return true
+			}
+		}
+		return false
+	})
+	return found || !ok
 }
 
 // ComparePorts returns the ports at which HAProxy serves clients now, and the expected ports for which the file has no bind
 // line. If the port of any bind line is unknown, as with a variable, no port counts as unbound.
 func (r *Running) ComparePorts(h Host, expected []uint16) (served, unbound []uint16) {
-	f := parseFile(r.content, r.env)
+	f := r.parse()
 	unbound = slices.Clone(expected)
 	for _, b := range f.binds {
 		unbound = slices.DeleteFunc(unbound, func(port uint16) bool {
 			return b.firstPort == 0 || (b.firstPort <= int(port) && int(port) <= b.lastPort)
 		})
 	}
-	served, _ = listPorts(f.findOpenSiteBinds(h))
+	for port := range walkPorts(f.findOpenSiteBinds(h)) {
+		if served = append(served, port); len(served) == limits.MaxPorts {
+			break // Each further bind would cost a question to the kernel.
+		}
+	}
+	slices.Sort(served)
 	return served, unbound
 }
 
 // ListOmittedPorts returns the ports at which HAProxy serves clients now, and which ComparePorts leaves out because buoy.yaml
 // has no room for them.
 func (r *Running) ListOmittedPorts(h Host) []uint16 {
-	_, omitted := listPorts(parseFile(r.content, r.env).findOpenSiteBinds(h))
+	_, omitted := listPorts(slices.Collect(r.parse().findOpenSiteBinds(h)))
 	return omitted
 }
 
 // ListClientPorts returns the first and the last port of each range at which HAProxy serves clients now, at a local address of the
-// floating IPs. It reports false if the port of such a bind line is unknown.
+// floating IPs. It reports false if the port of such a bind line is unknown. It stops listing after MaxPortRanges+1.
 func (r *Running) ListClientPorts(h Host) (ranges [][2]uint16, known bool) {
-	f := parseFile(r.content, r.env)
-	for _, s := range f.sections {
-		if !f.hasSite(s) {
-			continue
+	for _, b := range r.parse().binds {
+		getsClients := func(local netip.Addr) bool {
+			return !b.hasKnownAddress() || b.addr == local || b.isWildcardFor(local)
 		}
-		for _, b := range s.binds {
-			getsClients := func(local netip.Addr) bool { return !b.hasKnownAddress() || b.addr == local || b.isWildcardFor(local) }
-			ports := [2]uint16{uint16(b.firstPort), uint16(b.lastPort)}
-			switch {
-			case !slices.ContainsFunc(h.LocalAddrs, getsClients), slices.Contains(ranges, ports):
-				continue
-			case b.firstPort == 0:
-				return nil, false
-			case b.isOpen() && !h.ignores(b):
-				ranges = append(ranges, ports)
-			}
+		ports := [2]uint16{uint16(b.firstPort), uint16(b.lastPort)}
+		switch {
+		case !b.section.hasSite, slices.Contains(ranges, ports), b.firstPort > 0 && len(ranges) > MaxPortRanges:
+			continue
+		case !slices.ContainsFunc(h.LocalAddrs, getsClients):
+			continue
+		case b.firstPort == 0:
+			return nil, false
+		case b.isOpen() && !h.ignores(b):
+			ranges = append(ranges, ports)
 		}
 	}
 	return ranges, true
@@ -80,9 +90,21 @@ func (b bind) isOpen() bool {
 	return !b.dialAddress().Addr().IsValid() || hasListeningSocket(b.dialAddress())
 }
 
-// findOpenSiteBinds returns the binds that serve clients, except those at which nothing listens.
-func (f *file) findOpenSiteBinds(h Host) []bind {
-	return slices.DeleteFunc(f.findSiteBinds(h), func(b bind) bool { return !b.isOpen() })
+// findOpenSiteBinds returns, for each port or range at which something listens, the first bind that serves clients.
+func (f *file) findOpenSiteBinds(h Host) iter.Seq[bind] {
+	return func(yield func(bind) bool) {
+		found := map[[2]int]bool{} // Thousands of binds may differ only in their address.
+		for _, b := range f.findSiteBinds(h) {
+			ports := [2]int{b.firstPort, b.lastPort}
+			if found[ports] || !b.isOpen() {
+				continue
+			}
+			found[ports] = true
+			if !yield(b) {
+				return
+			}
+		}
+	}
 }
 
 // ErrOtherUser means that HAProxy runs as another user. Root must not execute that user's program.

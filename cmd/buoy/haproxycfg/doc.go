@@ -6,4 +6,8 @@
 //
 // [Find], [Running.Propose] and [Running.ProposeBridge] only read, and need root only if the file does. [Running.Apply]
 // changes the file and reloads HAProxy. If HAProxy then does not serve as before, Apply restores the old file.
+//
+// The files may have 32 MiB. Parsing keeps only binds, stats sockets, certificates, host names and a few facts about
+// each frontend. A question about rules or backends searches the text. The daemon and the bridge use a [Cache], which
+// drops that text.
 package haproxycfg

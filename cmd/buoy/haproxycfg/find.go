@@ -11,12 +11,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/buoy-lb/buoy/internal/proc"
-	"github.com/buoy-lb/buoy/internal/textfile"
 )
 
 var (
@@ -42,12 +40,25 @@ type Running struct {
 	ReloadTimeout time.Duration
 
 	content      string
-	manualReason string   // why the operator has to change the file
-	program      string   // the executable
-	trusted      bool     // whether this process may run the program; root must not run what another user has named haproxy
-	checkArgs    []string // the arguments for `haproxy -c`, without -f
-	files        []string // all configuration files, in order
-	env          []string // the environment of the HAProxy process
+	manualReason string        // why the operator has to change the file
+	program      string        // the executable
+	trusted      bool          // whether program may be run; root must not run what another user has named haproxy
+	checkArgs    []string      // the arguments for `haproxy -c`, without -f
+	files        []fileVersion // all configuration files, in order
+	env          []string      // the environment of the HAProxy process
+
+	parseOnce sync.Once
+	parsed    *file
+
+	cache   *Cache // the Cache that has dropped content, or nil; its lock guards the answers below
+	mention answer[bool]
+	bridge  answer[BridgeState]
+}
+
+// parse returns the parsed configuration. Only the first call parses it.
+func (r *Running) parse() *file {
+	r.parseOnce.Do(func() { r.parsed = parseFile(r.content, r.env) })
+	return r.parsed
 }
 
 // Find returns the HAProxy that runs on this machine. Without one, the error is [ErrNone] or [ErrContainer].
@@ -84,14 +95,23 @@ func findAmong(all []proc.Process) (*Running, error) {
 // FindByPID returns the HAProxy with this process ID, which may be the ID of a worker. If that process is in a container, or is
 // another program because the ID is valid only in a container, the error is [ErrContainer].
 func FindByPID(pid int) (*Running, error) {
+	master, err := findMaster(pid)
+	if err != nil {
+		return nil, err
+	}
+	return newRunning([]proc.Process{master})
+}
+
+// findMaster returns the master of the HAProxy process with this ID, or that process if it has no master.
+func findMaster(pid int) (proc.Process, error) {
 	p := proc.Of(pid)
 	if p.Name() != "haproxy" || p.IsInContainer() {
-		return nil, ErrContainer
+		return "", ErrContainer
 	}
 	if master := p.Parent(); master.Name() == "haproxy" {
-		p = master
+		return master, nil
 	}
-	return newRunning([]proc.Process{p})
+	return p, nil
 }
 
 // runsAsUser reports whether the process runs as this user.
@@ -115,16 +135,10 @@ func readCommandLine(p proc.Process) []string {
 // are left to the operator.
 func newRunning(all []proc.Process) (*Running, error) {
 	p := all[0]
-	args := readCommandLine(p)
-	r := &Running{
-		program: strings.TrimSuffix(readLink(string(p)+"/exe"), " (deleted)"), env: readEnvironment(p),
-		PID: p.ID(), ReloadTimeout: 30 * time.Second,
-	}
-	r.program = cmp.Or(r.program, args[0])
+	r, files := describeProcess(p)
 	r.useSystemdUnit(cmp.Or(p.SeparateService(), "haproxy"))
-	files := r.parseArguments(args[1:], cmp.Or(readLink(string(p)+"/cwd"), "/"))
 	if err := r.loadFiles(files); err != nil {
-		return nil, fmt.Errorf("read the configuration of HAProxy (process %d): %w", r.PID, err)
+		return nil, r.wrapReadError(err)
 	}
 	if _, err := os.ReadFile(string(p) + "/environ"); err != nil && r.hasVariableAddress() {
 		return nil, fmt.Errorf("%s has addresses in variables, which only root may read: %w", r.Path, err)
@@ -147,9 +161,23 @@ func newRunning(all []proc.Process) (*Running, error) {
 	return r, nil
 }
 
+// describeProcess returns a HAProxy without its configuration, and the files and folders that its arguments name.
+func describeProcess(p proc.Process) (r *Running, paths []string) {
+	args := readCommandLine(p)
+	r = &Running{
+		program: cmp.Or(strings.TrimSuffix(readLink(string(p)+"/exe"), " (deleted)"), args[0]), env: readEnvironment(p),
+		PID: p.ID(), ReloadTimeout: 30 * time.Second,
+	}
+	return r, r.parseArguments(args[1:], cmp.Or(readLink(string(p)+"/cwd"), "/"))
+}
+
+func (r *Running) wrapReadError(err error) error {
+	return fmt.Errorf("read the configuration of HAProxy (process %d): %w", r.PID, err)
+}
+
 // hasVariableAddress reports whether an address of a bind line is in a variable.
 func (r *Running) hasVariableAddress() bool {
-	return slices.ContainsFunc(parseFile(r.content, nil).binds, func(b bind) bool { return b.fromVariable })
+	return slices.ContainsFunc(r.parse().binds, func(b bind) bool { return b.fromVariable })
 }
 
 // internalVariable matches the variables that HAProxy and systemd set for the process itself.
@@ -216,54 +244,12 @@ func (r *Running) parseArguments(args []string, dir string) (files []string) {
 	return files
 }
 
-// loadFiles reads the configuration files, and the *.cfg files of folders, in HAProxy's order. Empty files are ignored.
-func (r *Running) loadFiles(paths []string) error {
-	var content strings.Builder
-	for _, path := range paths {
-		files := []string{path}
-		if info, err := os.Stat(path); err == nil && info.IsDir() {
-			files, _ = filepath.Glob(filepath.Join(path, "[^.]*.cfg")) // Glob sorts, and the pattern is valid.
-		}
-		for _, f := range files {
-			if f == os.DevNull {
-				continue
-			}
-			text, err := textfile.Read(f, textfile.MaxHAProxy)
-			if err != nil {
-				return err
-			}
-			content.Write(text)
-			if content.Len() > textfile.MaxHAProxy {
-				return fmt.Errorf("the files up to %s are larger than %s, the limit for all together", f, textfile.FormatSize(textfile.MaxHAProxy))
-			}
-			if len(text) > 0 {
-				r.files = append(r.files, f)
-			}
-		}
-	}
-	r.content = content.String()
-	if len(r.files) == 0 {
-		return errors.New("its arguments name no configuration file")
-	}
-	r.Path = r.files[0]
-	if len(r.files) > 1 {
-		r.leaveToOperator("HAProxy reads several files: %s", strings.Join(r.files, ", "))
-	}
-	if target := readLink(r.Path); target != "" {
-		r.leaveToOperator("%s is a link to %s", r.Path, target)
-	}
-	if err := unix.Access(r.Path, unix.W_OK); err != nil && !errors.Is(err, unix.EACCES) {
-		r.leaveToOperator("%s cannot be changed: %v", r.Path, err)
-	}
-	return nil
-}
-
 // Sockets returns the Unix stats sockets that the file names.
 func (r *Running) Sockets() (paths []string) {
-	for _, s := range parseFile(r.content, r.env).sections {
-		for _, l := range s.findLines("stats", "socket") {
+	for _, s := range r.parse().sections {
+		for _, l := range s.findKeptLines("stats") {
 			path := os.Expand(strings.TrimPrefix(l.wordAt(2), "unix@"), s.file.lookupVariable)
-			if s.kind == "global" && strings.HasPrefix(path, "/") {
+			if strings.HasPrefix(path, "/") {
 				paths = append(paths, path)
 			}
 		}
@@ -273,9 +259,9 @@ func (r *Running) Sockets() (paths []string) {
 
 // newPlan returns a plan without lines. Its ManualReason is set if the operator has to change the file.
 func (r *Running) newPlan() *Plan {
-	p := &Plan{file: parseFile(r.content, r.env), ManualReason: r.manualReason}
-	if at, says := p.file.findToolComment(); says != "" {
-		p.leaveToOperator("line %d of %s says %q", at+1, filepath.Base(r.Path), says)
+	p := &Plan{file: r.parse(), ManualReason: r.manualReason}
+	if at, says := FindTool(r.content); says != "" {
+		p.leaveToOperator("line %d of %s says %q", at, filepath.Base(r.Path), says)
 	}
 	return p
 }

@@ -48,6 +48,7 @@ type Line struct {
 
 	after  int // the index of the line above the new line, or of Old; -1 for the top of the file
 	indent string
+	above  string // the line above the new line; "" if that is the section's first line
 }
 
 // listenAddress is where a new bind line makes HAProxy listen.
@@ -67,23 +68,28 @@ func (p *Plan) addLine(s *section, after line, text string) {
 	if after.conditional {
 		p.leaveToOperator("line %d is within .if", after.index+1)
 	}
-	like := after
-	if after.index == s.lines[0].index {
-		// The section's first line is not indented, so its second line is the model.
-		like = line{index: -1}
-		if len(s.lines) > 1 {
-			like = s.lines[1]
-		}
-	}
-	p.Added = append(p.Added, Line{Section: s.formatTitle(), Text: text, after: after.index, indent: p.file.indentOf(like.index)})
+	p.Added = append(p.Added, s.newLine(after, text))
 }
 
-// indentOf returns the white space at the start of the line with index at, or four spaces for -1.
-func (f *file) indentOf(at int) string {
-	if at < 0 {
-		return "    "
+// newLine returns a new line of the section below the line after, with the indentation of its neighbour.
+func (s *section) newLine(after line, text string) Line {
+	added := Line{Section: s.formatTitle(), Text: text, after: after.index, indent: "    "}
+	if after.index != s.head.index {
+		added.indent, added.above = after.indent(), strings.TrimSpace(after.text)
+		return added
 	}
-	return f.lines[at][:len(f.lines[at])-len(strings.TrimLeft(f.lines[at], " \t"))]
+	for second := range s.readLines() { // The section's first line is not indented, so its second line is the model.
+		added.indent = second.indent()
+		break
+	}
+	return added
+}
+
+// newReplacement returns a line of the section that replaces the line old. Without a text, it removes that line.
+func (s *section) newReplacement(old line, text string) Line {
+	replacement := s.newLine(old, text)
+	replacement.Old = strings.TrimSpace(old.text)
+	return replacement
 }
 
 // finish sorts the lines into the order of the file. If there are no lines to add, it clears ManualReason.
@@ -98,11 +104,10 @@ func (p *Plan) finish() {
 
 // renderFile returns the text of the file with the plan's lines.
 func (p *Plan) renderFile() string {
-	end := "\n"
-	if strings.HasSuffix(p.file.lines[0], "\r\n") {
+	lines, end := strings.SplitAfter(p.file.text, "\n"), "\n"
+	if strings.HasSuffix(lines[0], "\r\n") {
 		end = "\r\n"
 	}
-	lines := slices.Clone(p.file.lines)
 	lines[len(lines)-1] += end // SplitAfter leaves the last element without a line end.
 	var text strings.Builder
 	next := 0 // the first line of the old file that is neither written nor replaced
@@ -151,7 +156,7 @@ func (p Plan) String() string {
 		case l.Old != "" && p.ManualReason != "":
 			b.WriteString(text + "# remove: " + l.Old + "\n")
 		case l.Old != "" || beginsInsertion:
-			b.WriteString(p.file.formatContextLine(l))
+			b.WriteString(formatContextLine(l))
 		}
 		if isNew {
 			b.WriteString(text + l.Text + "\n")
@@ -166,14 +171,14 @@ const terminalWidth = 80
 
 // formatContextLine returns the existing line that the diff shows above l: the line that l replaces or follows. It returns
 // "" if l follows the section's first line, which the diff shows anyway.
-func (f *file) formatContextLine(l Line) string {
+func formatContextLine(l Line) string {
 	if l.Old != "" {
 		return "  -    " + l.Old + "\n"
 	}
-	if _, head := slices.BinarySearchFunc(f.sections, l.after, func(s *section, at int) int { return s.lines[0].index - at }); head {
+	if l.above == "" {
 		return ""
 	}
-	text := []rune("       " + strings.TrimSpace(f.lines[l.after]))
+	text := []rune("       " + l.above)
 	if len(text) > terminalWidth {
 		text = append(text[:terminalWidth-1], '…')
 	}

@@ -2,6 +2,7 @@ package haproxycfg
 
 import (
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -12,20 +13,28 @@ import (
 // maxShownRanges is how many ports, or ranges of ports, a message names.
 const maxShownRanges = 20
 
+// walkPorts returns each port of the binds once, in the order of the binds.
+func walkPorts(binds iter.Seq[bind]) iter.Seq[uint16] {
+	return func(yield func(uint16) bool) {
+		var seen [math.MaxUint16 + 1]bool
+		for b := range binds {
+			for port := max(b.firstPort, 1); port <= min(b.lastPort, math.MaxUint16); port++ {
+				if !seen[port] && !yield(uint16(port)) {
+					return
+				}
+				seen[port] = true
+			}
+		}
+	}
+}
+
 // listPorts returns the first limits.MaxPorts ports of the binds, and the other ports. Both lists are sorted.
 func listPorts(sites []bind) (kept, omitted []uint16) {
-	var seen [math.MaxUint16 + 1]bool
-	for _, b := range sites {
-		for port := max(b.firstPort, 1); port <= min(b.lastPort, math.MaxUint16); port++ {
-			if seen[port] {
-				continue
-			}
-			seen[port] = true
-			if len(kept) < limits.MaxPorts {
-				kept = append(kept, uint16(port))
-			} else {
-				omitted = append(omitted, uint16(port))
-			}
+	for port := range walkPorts(slices.Values(sites)) {
+		if len(kept) < limits.MaxPorts {
+			kept = append(kept, port)
+		} else {
+			omitted = append(omitted, port)
 		}
 	}
 	slices.Sort(kept)

@@ -1,94 +1,34 @@
 package haproxycfg
 
 import (
-	"net/netip"
+	"iter"
 	"slices"
 	"strings"
 )
 
-// file is the text of a haproxy.cfg with its sections.
-type file struct {
-	lines    []string // with their line ends
-	env      []string // HAProxy's environment
-	sections []*section
-	binds    []bind // of all sections, in the order of the file
-
-	// Files may have tens of thousands of sections. These indexes save a search through all sections for each section.
-	byName      map[sectionName]*section  // the first section of each kind and name
-	defaults    map[string]*section       // the last defaults section of each name; the key "" has the last of all
-	byAddress   map[netip.AddrPort][]bind // the binds with a single port
-	rangedBinds []bind                    // the binds with a range of ports
-}
-
-type sectionName struct{ kind, name string }
-
 // section is a section of the file.
 type section struct {
-	kind, name     string
-	file           *file
-	lines          []line            // the first line has the section's kind and name
-	defaults       *section          // the section from which it inherits, or nil
-	cachedSettings map[string]string // the results of findSetting
-	binds          []bind            // the TCP addresses where it gets clients; none if it is disabled
+	kind, name string
+	file       *file
+	head       line     // the first line, with the kind and the name
+	body       cursor   // where the other lines begin in file.text
+	defaults   *section // the section from which it inherits, or nil
+	kept       []line   // the lines with binds, certificates and stats sockets
+	binds      []bind   // the TCP addresses where it gets clients; none if it is disabled
+	settings
+
+	hasSite    bool // it serves clients, and does not only show statistics; known only in a section with binds
+	isDetached bool // its strings are not parts of file.text
+
+	// These say which lines the section itself has.
+	isDisabled, hasServers, hasStats, usesService, hasTCPRules bool
+	answers                                                    bool // with a redirect, or with `http-request return`
+	// These say, for each of ruleLevels, that a tcp-request rule refuses somebody, or accepts loopbackNetwork.
+	refuses, acceptsLoopback [len(ruleLevels)]bool
 }
 
-var sectionKinds = strings.Fields("global defaults frontend listen backend peers resolvers mailers userlist program cache " +
-	"http-errors ring log-forward log-profile fcgi-app crt-store traces acme")
-
-// parseFile splits the text of a haproxy.cfg into sections, and indexes their binds. env is HAProxy's environment.
-func parseFile(text string, env []string) *file {
-	f := &file{
-		lines: strings.SplitAfter(text, "\n"), env: env,
-		byName: map[sectionName]*section{}, defaults: map[string]*section{}, byAddress: map[netip.AddrPort][]bind{},
-	}
-	var current *section
-	depth := 0
-	for at, raw := range f.lines {
-		w, _ := splitWords(raw)
-		l := line{index: at, words: w, conditional: depth > 0}
-		switch {
-		case len(w) == 0:
-			continue
-		case l.beginsWith(".if"):
-			depth++
-		case l.beginsWith(".endif"):
-			depth--
-		case slices.Contains(sectionKinds, w[0].text):
-			current = f.addSection(l)
-		case current != nil && !strings.HasPrefix(w[0].text, "."):
-			current.lines = append(current.lines, l)
-		}
-	}
-	for _, s := range f.sections {
-		if (s.kind == "frontend" || s.kind == "listen") && s.findLines("disabled") == nil {
-			s.binds = s.readBinds()
-			f.binds = append(f.binds, s.binds...)
-		}
-	}
-	f.indexBinds()
-	return f
-}
-
-// addSection adds the section that begins with head. It inherits from the defaults section that head names with `from`, or
-// else from the last defaults section.
-func (f *file) addSection(head line) *section {
-	s := &section{kind: head.wordAt(0), name: head.wordAt(1), file: f, lines: []line{head}}
-	from := ""
-	if i := slices.IndexFunc(head.words, func(w word) bool { return w.text == "from" }); i > 0 {
-		from = head.wordAt(i + 1)
-	}
-	if s.kind != "defaults" || from != "" {
-		s.defaults = f.defaults[from]
-	}
-	if s.kind == "defaults" {
-		f.defaults[s.name], f.defaults[""] = s, s
-	}
-	if name := (sectionName{s.kind, s.name}); f.byName[name] == nil {
-		f.byName[name] = s
-	}
-	f.sections = append(f.sections, s)
-	return s
-}
+// settings are the values of keywords in a section or in its defaults. Each is "" if it is not set.
+type settings struct{ mode, monitorURI, defaultBackend, certificateBase string }
 
 // lookupVariable returns the value of an environment variable of HAProxy, or "$name" if it is not set.
 func (f *file) lookupVariable(name string) string {
@@ -100,35 +40,31 @@ func (f *file) lookupVariable(name string) string {
 	return "$" + name
 }
 
-// findLines returns the section's own lines that begin with these words. Inherited lines are left out.
-func (s *section) findLines(words ...string) (found []line) {
-	for _, l := range s.lines[1:] {
-		if l.beginsWith(words...) {
-			found = append(found, l)
-		}
-	}
-	return found
+func (s *section) isBackend() bool { return s.kind == "backend" || s.kind == "listen" }
+
+// findKeptLines returns those of the section's kept lines that begin with this word.
+func (s *section) findKeptLines(keyword string) []line {
+	return slices.DeleteFunc(slices.Clone(s.kept), func(l line) bool { return !l.beginsWith(keyword) })
 }
 
-// findSetting returns the value of a keyword, such as "mode", in the section or in its defaults, or "" if it is not set.
-func (s *section) findSetting(keyword string) string {
-	if s == nil {
-		return ""
+// readLines returns the section's own lines that begin with these words, except for its first line. It needs file.text.
+func (s *section) readLines(words ...string) iter.Seq[line] {
+	return func(yield func(line) bool) {
+		for at := s.body; ; {
+			l, keyword, ok := at.readLine(s.file.text)
+			if !ok || isSectionKind(keyword) || (l.beginsWith(words...) && !yield(l)) {
+				return
+			}
+		}
 	}
-	value, known := s.cachedSettings[keyword]
-	if known {
-		return value
+}
+
+// readConnectionRules returns the section's own `tcp-request connection` rules whose action begins with these words.
+func (s *section) readConnectionRules(action ...string) iter.Seq[line] {
+	if !s.hasTCPRules {
+		return func(func(line) bool) {}
 	}
-	if l := s.findLines(keyword); l != nil {
-		value = l[len(l)-1].wordAt(1)
-	} else {
-		value = s.defaults.findSetting(keyword)
-	}
-	if s.cachedSettings == nil {
-		s.cachedSettings = map[string]string{}
-	}
-	s.cachedSettings[keyword] = value
-	return value
+	return s.readLines(append([]string{"tcp-request", "connection"}, action...)...)
 }
 
 // formatTitle returns the section's kind and name, as in the file.
@@ -137,14 +73,18 @@ func (s *section) formatTitle() string { return strings.TrimSpace(s.kind + " " +
 // findInsertionPoint returns the line below which a new line comes before all lines that begin with these words. If there
 // are no such lines, it returns the last bind line, or else the section's first line.
 func (s *section) findInsertionPoint(words ...string) line {
-	after, hasMatch := s.lines[0], s.findLines(words...) != nil
-	for _, l := range s.lines[1:] {
+	previous, lastBind := s.head, s.head
+	for l := range s.readLines() {
 		if l.beginsWith(words...) {
-			break
+			return previous
 		}
-		if !l.conditional && (hasMatch || l.beginsWith("bind")) {
-			after = l
+		if l.conditional {
+			continue
+		}
+		previous = l
+		if l.beginsWith("bind") {
+			lastBind = l
 		}
 	}
-	return after
+	return lastBind
 }

@@ -2,65 +2,83 @@ package haproxycfg
 
 import (
 	"fmt"
-	"slices"
+	"iter"
 
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
 // DescribeUncheckedServers returns a note about the servers that have no health check, or "" if there are none.
 func (r *Running) DescribeUncheckedServers() string {
-	var names []string
-	for _, s := range parseFile(r.content, r.env).sections {
-		names = append(names, s.listUncheckedServers()...)
+	count, first := 0, ""
+	for s := range r.parse().readSections() {
+		for server := range s.findUncheckedServers() {
+			if count == 0 {
+				first = oneline.Of(s.name + "/" + server)
+			}
+			count++
+		}
 	}
-	switch len(names) {
+	switch count {
 	case 0:
 		return ""
 	case 1:
 		return fmt.Sprintf("server %s has no `check` in haproxy.cfg, so buoy treats it as working even when it is down. "+
-			"Add `check` to its line, unless the server runs only now and then, as certbot's does", names[0])
+			"Add `check` to its line, unless the server runs only now and then, as certbot's does", first)
 	}
 	return fmt.Sprintf("%d servers, such as %s, have no `check` in haproxy.cfg, so buoy treats them as working even when they are down. "+
-		"Add `check` to their lines, except for servers that run only now and then, as certbot's does", len(names), names[0])
+		"Add `check` to their lines, except for servers that run only now and then, as certbot's does", count, first)
 }
 
-// listUncheckedServers returns the section's servers that have no health check, as backend/server.
-func (s *section) listUncheckedServers() (names []string) {
-	isBackend := s.kind == "backend" || s.kind == "listen"
-	if !isBackend || s.findLines("disabled") != nil {
-		return nil
-	}
-	var inherited []word // A default-server line applies only to the servers below it.
-	for d := s.defaults; d != nil; d = d.defaults {
-		for _, l := range slices.Backward(d.findLines("default-server")) {
-			inherited = slices.Concat(l.words, inherited)
+// findUncheckedServers returns the names of the section's servers that have no health check.
+func (s *section) findUncheckedServers() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if !s.isBackend() || s.isDisabled || !s.hasServers {
+			return
 		}
-	}
-	for _, l := range s.lines {
-		switch l.wordAt(0) {
-		case "default-server":
-			inherited = append(inherited, l.words...)
-		case "server", "server-template":
-			if len(l.words) > 2 && !hasHealthCheck(slices.Concat(inherited, l.words[2:])) {
-				names = append(names, oneline.Of(s.name+"/"+l.wordAt(1)))
+		inherited := s.defaults.readDefaultServer()
+		for l := range s.readLines() {
+			switch l.wordAt(0) {
+			case "default-server": // It applies only to the servers below it.
+				inherited = inherited.apply(l)
+			case "server", "server-template":
+				if l.wordAt(2) != "" && inherited.apply(l) == (serverChecks{}) && !yield(l.wordAt(1)) {
+					return
+				}
 			}
 		}
 	}
-	return names
 }
 
-// hasHealthCheck reports whether a server with these options is checked, or tracks a server that is. The last option wins.
-func hasHealthCheck(options []word) bool {
-	isChecked := false
-	for _, option := range options {
+// serverChecks says whether a server is checked, or tracks a server that is.
+type serverChecks struct{ isChecked, tracks bool }
+
+// readDefaultServer returns what the default-server lines of a defaults section, which may be nil, say about checks.
+func (s *section) readDefaultServer() (checks serverChecks) {
+	if s == nil {
+		return checks
+	}
+	checks = s.defaults.readDefaultServer()
+	for l := range s.readLines("default-server") {
+		checks = checks.apply(l)
+	}
+	return checks
+}
+
+// apply returns the checks after the options of a server or default-server line. The last option wins.
+func (c serverChecks) apply(l line) serverChecks {
+	first := 2
+	if l.beginsWith("default-server") {
+		first = 1
+	}
+	for option := range l.wordsFrom(first) {
 		switch option.text {
 		case "track":
-			return true
+			c.tracks = true
 		case "check":
-			isChecked = true
+			c.isChecked = true
 		case "no-check":
-			isChecked = false
+			c.isChecked = false
 		}
 	}
-	return isChecked
+	return c
 }

@@ -83,20 +83,20 @@ func dropUnrelatedComments(comments []string) {
 	}
 }
 
-// findToolComment returns the index of the line that says that a tool writes the file, and the words that say so. says is ""
-// if there is no such line.
-func (f *file) findToolComment() (at int, says string) {
-	comments := make([]string, len(f.lines))
-	first := len(f.lines) // the line where the first section begins
-	for i, l := range f.lines {
-		words, comment := splitWords(l)
-		if len(words) > 0 {
+// FindTool searches any text with # comments for a line that says that a tool writes the file. It returns the line's
+// number and the words that say so. says is "" if there is no such line.
+func FindTool(content string) (number int, says string) {
+	lines := strings.SplitAfter(content, "\n")
+	comments := make([]string, len(lines))
+	first := len(lines) // the line where the first section begins
+	for i, l := range lines {
+		if w, _ := cutWord(l); w.raw != "" {
 			first = min(first, i)
 		}
-		if strings.Contains(strings.ToLower(l), "dataplaneapi") {
-			return i, "dataplaneapi"
+		if containsFold(l, "dataplaneapi") {
+			return i + 1, "dataplaneapi"
 		}
-		comments[i] = strings.TrimRight(comment, "\r\n")
+		comments[i] = strings.TrimRight(line{text: l}.comment(), "\r\n")
 	}
 	dropUnrelatedComments(comments[first:])
 	text := strings.Join(comments, "\n") + "\n"
@@ -109,16 +109,10 @@ func (f *file) findToolComment() (at int, says string) {
 			start := strings.LastIndexByte(text[:found[0]], '\n') + 1
 			other := otherSubject.MatchString(text[start:found[0]]) || certificateTools.MatchString(text[found[1]:])
 			if search.what == toolMarkers || !other {
-				return strings.Count(text[:found[0]], "\n"), oneline.Of(strings.ReplaceAll(text[found[0]:found[1]], "#", " "))
+				says = oneline.Of(strings.ReplaceAll(text[found[0]:found[1]], "#", " "))
+				return strings.Count(text[:found[0]], "\n") + 1, says
 			}
 		}
 	}
 	return 0, ""
-}
-
-// FindTool searches any text with # comments for a line that says that a tool writes the file. It returns the line's number
-// and the words that say so. says is "" if there is no such line.
-func FindTool(text string) (line int, says string) {
-	at, says := (&file{lines: strings.SplitAfter(text, "\n")}).findToolComment()
-	return at + 1, says
 }

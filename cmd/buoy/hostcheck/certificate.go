@@ -79,7 +79,7 @@ func detectTCPMode(ctx context.Context, c *config.Config, at netip.AddrPort) (pa
 			continue
 		}
 		if pid, tcp := healthcheck.QueryPID(ctx, check.HAProxy.Socket); tcp {
-			haproxy, err := haproxycfg.FindByPID(pid)
+			haproxy, err := ReadHAProxy(pid)
 			if err != nil {
 				return true, false
 			}
@@ -98,7 +98,9 @@ func detectTCPMode(ctx context.Context, c *config.Config, at netip.AddrPort) (pa
 func FindSiteNames(ctx context.Context, c *config.Config, read bool) map[string]string {
 	names := map[string]string{}
 	for _, haproxy := range FindCheckedHAProxies(ctx, c) {
-		maps.Copy(names, haproxy.FindSiteNames(read))
+		former := names // It is usually empty, so that a large map is not copied.
+		names = haproxy.FindSiteNames(read)
+		maps.Copy(names, former)
 	}
 	return names
 }
@@ -110,7 +112,7 @@ func FindCheckedHAProxies(ctx context.Context, c *config.Config) (all []*haproxy
 	for _, check := range c.Checks {
 		if check.HAProxy != nil {
 			pid, _ := healthcheck.QueryPID(ctx, check.HAProxy.Socket)
-			if haproxy, err := haproxycfg.FindByPID(pid); err == nil {
+			if haproxy, err := ReadHAProxy(pid); err == nil {
 				all = append(all, haproxy)
 			}
 		}

@@ -6,32 +6,17 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
-	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/healthcheck"
 )
 
 // This file finds the values that the daemon takes from haproxy.cfg if buoy.yaml leaves out `ports` or `checks`.
 
-const (
-	// maxHAProxyFileSize limits the memory and the time that the daemon spends on haproxy.cfg.
-	maxHAProxyFileSize = 1 << 20
-	// monitorSearchTimeout limits the requests of FindMonitorURL together.
-	monitorSearchTimeout = 2 * time.Second
-)
+// monitorSearchTimeout limits the requests of FindMonitorURL together.
+const monitorSearchTimeout = 2 * time.Second
 
 // NoMonitorURL says why FindMonitorURL may find nothing.
 const NoMonitorURL = "buoy cannot read haproxy.cfg, or no frontend answers it at `monitor-uri " +
 	config.MonitorPath + "`"
-
-// ReadHAProxy returns the HAProxy with this process ID as the daemon reads it, or nil if its configuration is
-// unreadable or too large.
-func ReadHAProxy(process int) *haproxycfg.Running {
-	haproxy, err := haproxycfg.FindByPID(process)
-	if err != nil || haproxy.Size() > maxHAProxyFileSize {
-		return nil
-	}
-	return haproxy
-}
 
 // ListDefaultPorts returns the ports that setup would write into a new buoy.yaml. It returns nil if buoy.yaml lists
 // ports, or if haproxy.cfg is not known.

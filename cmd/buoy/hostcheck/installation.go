@@ -188,33 +188,33 @@ func (in Installation) ListClientPorts() (ranges [][2]uint16, known bool) {
 	return in.HAProxy.ListClientPorts(in.HAProxyHost())
 }
 
-// PlanBridge returns what haproxy.cfg lacks for the bridge. It reports false if that cannot be known.
-func (in Installation) PlanBridge() (haproxycfg.Plan, bool) {
+// JudgeBridge returns how well haproxy.cfg serves the bridge. It reports false if that cannot be known.
+func (in Installation) JudgeBridge() (haproxycfg.BridgeState, bool) {
 	private := in.Config.Node.Advertise.Addr()
 	if in.HAProxy == nil || in.LocalAddrs == nil || len(in.Balancers) == 0 || !network.IsOwn(private) {
-		return haproxycfg.Plan{}, false
+		return haproxycfg.BridgeState{}, false
 	}
-	return in.HAProxy.ProposeBridge(in.HAProxyHost(), in.Balancers), true
+	return in.HAProxy.JudgeBridge(in.HAProxyHost(), in.Balancers)
 }
 
-// CheckBridge returns the findings that follow from p, the result of PlanBridge. Lines that admit a former member are
+// CheckBridge returns the findings that follow from the result of JudgeBridge. Lines that admit a former member are
 // reported even if no bridge runs, because that member's address may now belong to a stranger, who could pose as any
 // client.
-func (in Installation) CheckBridge(p haproxycfg.Plan) (found []view.Finding) {
+func (in Installation) CheckBridge(state haproxycfg.BridgeState) (found []view.Finding) {
 	name := in.Config.Node.ID
 	awaitsPartner := in.Config.Pair && len(in.Balancers) == 1 // The replacement may need the lines in a minute.
 	keepsAddress := in.Config.Bridge.ClientAddress != config.ClientAddressLost
-	lacksLines := p.Bridge.LacksBind || (p.Bridge.LacksHeader && keepsAddress)
+	lacksLines := state.LacksBind || (state.LacksHeader && keepsAddress)
 	switch {
 	case in.BridgeInUse && lacksLines:
 		f := view.NewSharedFinding(view.BridgeLines, name, "haproxy.cfg on {subject} lacks lines for the bridge").Because("lacks lines")
 		found = append(found, f.WithAdvice(adviceRunSetup).WithRepair(view.RepairBridgeLines))
-	case len(p.Bridge.Strangers) > 0 && !awaitsPartner:
+	case len(state.Strangers) > 0 && !awaitsPartner:
 		const format = "haproxy.cfg on {subject} still accepts the PROXY protocol from %s, which is not a balancer of this cluster"
-		f := view.NewSharedFinding(view.BridgeLines, name, format, p.Bridge.Strangers[0]).Because("stranger")
+		f := view.NewSharedFinding(view.BridgeLines, name, format, state.Strangers[0]).Because("stranger")
 		found = append(found, f.WithAdvice(adviceRunSetup).WithRepair(view.RepairBridgeLines))
 	}
-	if in.BridgeInUse && keepsAddress && len(p.Rules) > 0 {
+	if in.BridgeInUse && keepsAddress && state.MisjudgesClients {
 		f := view.NewSharedFinding(view.BridgeRules, name, "in haproxy.cfg on {subject}, "+haproxycfg.MisjudgedClients)
 		found = append(found, f.Advise("change them, and reload HAProxy. To see how, run there: %s", remedy.Doctor))
 	}

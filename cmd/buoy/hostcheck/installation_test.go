@@ -83,7 +83,7 @@ func TestJudgeBridge(t *testing.T) {
 	} {
 		cfg := &config.Config{}
 		cfg.Bridge.ClientAddress = test.clientAddress
-		found := Installation{Config: cfg, BridgeInUse: test.inUse}.CheckBridge(haproxycfg.Plan{Bridge: test.state})
+		found := Installation{Config: cfg, BridgeInUse: test.inUse}.CheckBridge(test.state)
 		if text := append(found, view.Finding{})[0].Text; (text == "") != (test.want == "") || !strings.Contains(text, test.want) {
 			t.Errorf("%s: %q, want %q", name, text, test.want)
 		}

@@ -1,11 +1,9 @@
 package wiring
 
 import (
-	"maps"
 	"net/netip"
-	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
@@ -13,13 +11,12 @@ import (
 )
 
 // NewComparer returns what sends requests to this balancer and to the holder of a pair, or nil on a witness.
-// current returns the configuration in use, and process the ID of HAProxy's process or 0.
-func NewComparer(current func() *config.Config, process func() int) *outside.Comparer {
+// current returns the configuration in use.
+func NewComparer(current func() *config.Config, haproxy *HAProxySites) *outside.Comparer {
 	c := current()
 	if c.Node.Role == config.RoleWitness {
 		return nil
 	}
-	haproxy := &configReader{process: process}
 	o := outside.CompareOptions{
 		Private:  c.Node.Advertise.Addr(),
 		Enabled:  func() bool { return current().Pair && c.Provider.Cloud != nil },
@@ -38,52 +35,53 @@ func NewComparer(current func() *config.Config, process func() int) *outside.Com
 	return outside.NewComparer(o)
 }
 
-// configReader looks up in haproxy.cfg what clients speak at a port, and which sites it names. It reads the file again after
-// a reload of HAProxy.
-type configReader struct {
-	process func() int
+// maxSiteNames is the largest number of names that the Comparer tries.
+const maxSiteNames = 8
 
-	mu      sync.Mutex
-	readFor int // the process whose file has been read
-	haproxy *haproxycfg.Running
-	found   map[netip.AddrPort]outside.Protocol
-	sites   []string
+// HAProxySites tells the Comparer what clients speak at a port, and which sites haproxy.cfg names. The failover of a
+// pair asks that, so it never waits for the file: until Update has ended, the answers are about the previous process.
+// The zero value knows nothing. Only one goroutine may call Update.
+type HAProxySites struct {
+	current atomic.Pointer[processSites]
 }
 
-// readIfReloaded reads the file of a new process. The caller has the lock.
-func (r *configReader) readIfReloaded() {
-	process := r.process()
-	if process == r.readFor || process == 0 {
+// processSites is the configuration of one process of HAProxy.
+type processSites struct {
+	process int
+	haproxy *haproxycfg.Running
+	names   []string
+}
+
+// Update records the configuration of the HAProxy with this process ID. haproxy is nil if its file cannot be read. A
+// process keeps its first configuration, because a change of haproxy.cfg has no effect until the next reload.
+func (s *HAProxySites) Update(process int, haproxy *haproxycfg.Running) {
+	if last := s.current.Load(); last != nil && last.process == process {
 		return
 	}
-	r.haproxy, _ = haproxycfg.FindByPID(process) // Without the file, the Comparer tests the port.
-	r.readFor, r.found, r.sites = process, map[netip.AddrPort]outside.Protocol{}, nil
-	if r.haproxy == nil {
+	if haproxy == nil {
+		s.current.Store(nil) // Without the file, the Comparer tests the port.
 		return
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.haproxy.FindSiteNames(false))) {
-		r.sites = append(r.sites, strings.Replace(name, "*", "www", 1))
+	next := &processSites{process: process, haproxy: haproxy}
+	for _, name := range haproxy.ListFirstSiteNames(maxSiteNames) {
+		next.names = append(next.names, strings.Replace(name, "*", "www", 1))
 	}
+	s.current.Store(next)
 }
 
 // listSites returns the likely names of sites.
-func (r *configReader) listSites() []string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.readIfReloaded()
-	return r.sites
+func (s *HAProxySites) listSites() []string {
+	if sites := s.current.Load(); sites != nil {
+		return sites.names
+	}
+	return nil
 }
 
 // findProtocol returns the protocol of a frontend in HTTP mode. known is false in TCP mode, and if the file cannot be read, as in
 // a container.
-func (r *configReader) findProtocol(at netip.AddrPort) (p outside.Protocol, known bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.readIfReloaded()
-	p, cached := r.found[at]
-	if !cached && r.haproxy != nil {
-		p.HTTP, p.TLS, p.ProxyHeader = r.haproxy.ServesHTTPAt(at)
-		r.found[at] = p
+func (s *HAProxySites) findProtocol(at netip.AddrPort) (p outside.Protocol, known bool) {
+	if sites := s.current.Load(); sites != nil {
+		p.HTTP, p.TLS, p.ProxyHeader = sites.haproxy.ServesHTTPAt(at)
 	}
 	return p, p.HTTP
 }
