@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -24,15 +25,19 @@ func (p *parts) reportHealth(ctx context.Context) {
 	m, n, br := p.monitor, p.node, &p.bridge
 	var b restartTracker
 	var lastProcess int
+	var portsDueAt time.Time // until then, only a fault is reported before the default ports are known
 	for {
 		statuses := m.Statuses()
 		if process, _ := findHAProxyState(statuses); process != 0 && process != lastProcess {
 			wakeup.Send(p.haproxyReloaded)
-			if lastProcess == 0 {
-				p.awaitDefaultPorts(ctx)
-				statuses = m.Statuses()
+			if lastProcess == 0 && p.current.Load().FindsPorts {
+				portsDueAt = time.Now().Add(firstReadingTimeout)
 			}
 			lastProcess = process
+		}
+		if time.Now().Before(portsDueAt) {
+			awaitDefaultPorts(ctx, p.haproxyRead, portsDueAt, m)
+			statuses = m.Statuses()
 		}
 		checks, detect := convertChecks(statuses)
 		hadFailed := b.failed
@@ -56,16 +61,21 @@ func (p *parts) reportHealth(ctx context.Context) {
 	}
 }
 
-// awaitDefaultPorts waits for the first reading of haproxy.cfg, if the ports come from there. A preferred balancer that
-// lacks a port would otherwise take the address back before it has reported that.
-func (p *parts) awaitDefaultPorts(ctx context.Context) {
-	if !p.current.Load().FindsPorts {
-		return
-	}
-	select {
-	case <-p.haproxyRead:
-	case <-ctx.Done():
-	case <-time.After(firstReadingTimeout):
+// awaitDefaultPorts waits until hasRead is closed after the first reading of haproxy.cfg. A preferred balancer that
+// lacks a port would otherwise take the address back before it has reported that. A fault ends the wait, because it may
+// call for a failover.
+func awaitDefaultPorts(ctx context.Context, hasRead <-chan struct{}, deadline time.Time, monitor *healthcheck.Monitor) {
+	timeout := time.After(time.Until(deadline))
+	for !slices.ContainsFunc(monitor.Statuses(), func(s healthcheck.Status) bool { return s.Known && s.Fault }) {
+		select {
+		case <-monitor.Changes():
+		case <-hasRead:
+			return
+		case <-ctx.Done():
+			return
+		case <-timeout:
+			return
+		}
 	}
 }
 
