@@ -21,6 +21,7 @@ var ConfigShapes = []ConfigShape{
 		"if { path /old/page-%[1]d }\n", ""},
 	{"host names", largeFrontend, "  http-request redirect prefix https://www.example.org/customers/%[1]d code 301 " +
 		"if { hdr(host) -i shop-%[1]d.example.org }\n", ""},
+	{"only host names", largeFrontend, "  acl site hdr(host) a%[1]d.example.org b%[1]d.example.org\n", ""},
 	{"a long acl", largeFrontend, "  acl bad src 2001:db8::/64 # %[1]d\n", "  tcp-request connection reject if bad\n"},
 	{"connection rules", largeFrontend, "  tcp-request connection reject if { src 2001:db8::/64 } # %[1]d\n", ""},
 	{"backends", "\n", "backend b%[1]d\n" + strings.Repeat("  server s%[1]d 192.0.2.1:8080 check inter 2s\n", 10), ""},

@@ -40,7 +40,7 @@ func (r *Running) ListFirstSiteNames(limit int) (names []string) {
 // visitSiteNames calls visit for each name of FindSiteNames. If a name comes again, its last file counts.
 func (r *Running) visitSiteNames(read bool, visit func(name, file string)) {
 	defer processors.Borrow()()
-	for name := range r.parse().hostNames.unpack() {
+	for name := range strings.FieldsSeq(r.parse().hostNames) {
 		visit(name, r.Path)
 	}
 	add := func(file string, words ...string) {

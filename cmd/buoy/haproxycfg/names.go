@@ -1,15 +1,18 @@
 package haproxycfg
 
 import (
-	"bufio"
-	"bytes"
-	"compress/flate"
-	"iter"
+	"maps"
+	"slices"
 	"strings"
 )
 
-// maxNameLength is the length of the longest host name that DNS allows.
-const maxNameLength = 253
+const (
+	// maxNameLength is the length of the longest host name that DNS allows.
+	maxNameLength = 253
+	// maxHostNames limits the names that are taken from rules. A file may have a million, and the daemon's check of
+	// certificates needs about 300 bytes for each. Names from the paths of certificates do not count.
+	maxHostNames = 50_000
+)
 
 // certificateEndings are what may follow the name of a site in the name of its certificate's file.
 var certificateEndings = []string{".pem", ".crt", ".cer", ".cert", ".rsa", ".ecdsa"}
@@ -47,20 +50,25 @@ func parseSiteName(text string) (name string, ok bool) {
 	return name, labels > 1 && length > 1 && onlyLetters && len(name) <= maxNameLength
 }
 
-// findHostNames returns the host names in the lines with hdr(host), ssl_fc_sni or the like.
-func findHostNames(text string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for raw := range strings.Lines(text) {
-			if !containsFold(raw, "host") && !containsFold(raw, "_sni") {
-				continue
-			}
-			for w := range (line{text: raw}).wordsFrom(0) {
-				if name, ok := parseSiteName(w.text); ok && !yield(name) {
-					return
-				}
+// findHostNames returns the first maxHostNames host names in the lines with hdr(host), ssl_fc_sni or the like. They are
+// separated by spaces, which takes less memory than a slice.
+func findHostNames(text string) string {
+	names := map[string]bool{}
+	for raw := range strings.Lines(text) {
+		if len(names) == maxHostNames {
+			break
+		}
+		if !containsFold(raw, "host") && !containsFold(raw, "_sni") {
+			continue
+		}
+		for w := range (line{text: raw}).wordsFrom(0) {
+			if name, ok := parseSiteName(w.text); ok && len(names) < maxHostNames {
+				names[name] = true
 			}
 		}
 	}
+	// Join would return a single name as it is, as a part of text.
+	return strings.Clone(strings.Join(slices.Collect(maps.Keys(names)), " "))
 }
 
 // containsFold reports whether text contains part, ignoring the case of ASCII letters. It makes no copy of text.
@@ -72,29 +80,4 @@ func containsFold(text, part string) bool {
 		}
 	}
 	return false
-}
-
-// packedNames is a compressed list of host names. Names may make up most of a file, and the daemon keeps them all.
-type packedNames []byte
-
-func packNames(names iter.Seq[string]) packedNames {
-	// Nothing here can fail: the level is valid, and the output is in memory.
-	var packed bytes.Buffer
-	compressor, _ := flate.NewWriter(&packed, flate.BestSpeed)
-	var entry []byte
-	for name := range names {
-		entry = append(append(entry[:0], name...), '\n')
-		_, _ = compressor.Write(entry)
-	}
-	_ = compressor.Close()
-	return bytes.Clone(packed.Bytes())
-}
-
-// unpack returns the names in their order.
-func (p packedNames) unpack() iter.Seq[string] {
-	return func(yield func(string) bool) {
-		entries := bufio.NewScanner(flate.NewReader(bytes.NewReader(p)))
-		for entries.Scan() && yield(entries.Text()) {
-		}
-	}
 }

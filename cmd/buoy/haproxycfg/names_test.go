@@ -1,6 +1,7 @@
 package haproxycfg
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -36,5 +37,19 @@ func TestFirstSiteNames(t *testing.T) {
 	want := []string{"a.example.org", "b.example.org", "c.example.org", "d.example.org"}
 	if got := r.ListFirstSiteNames(4); !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
+	}
+}
+
+func TestOnlyNamesFromRulesAreLimited(t *testing.T) {
+	t.Parallel()
+	var text strings.Builder
+	text.WriteString("frontend www\n")
+	for i := range maxHostNames + 10 {
+		fmt.Fprintf(&text, "  acl site hdr(host) s%d.example.org s0.example.org\n", i)
+	}
+	text.WriteString("  bind :443 ssl crt /nowhere/last.example.org.pem\n")
+	names := (&Running{checkArgs: []string{"-C", "/"}, content: text.String()}).FindSiteNames(false)
+	if _, hasLast := names["last.example.org"]; len(names) != maxHostNames+1 || !hasLast {
+		t.Errorf("%d names; that of the certificate is among them: %v", len(names), hasLast)
 	}
 }

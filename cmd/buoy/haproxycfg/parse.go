@@ -16,7 +16,7 @@ type file struct {
 
 	sections  []*section // those that have kept lines, and all global sections, in the order of the file
 	binds     []bind     // of all sections, in the order of the file
-	hostNames packedNames
+	hostNames string     // from findHostNames
 
 	// Files may have tens of thousands of binds. These indexes save a search through all binds for each bind.
 	singleBinds []*bind // the binds with a single port, by port and address
@@ -25,7 +25,7 @@ type file struct {
 
 // parseFile reads the text of a haproxy.cfg. env is HAProxy's environment.
 func parseFile(text string, env []string) *file {
-	f := &file{text: text, size: len(text), env: env, hostNames: packNames(findHostNames(text))}
+	f := &file{text: text, size: len(text), env: env, hostNames: findHostNames(text)}
 	onlyStatistics := map[string]bool{} // by the name of the backend
 	for s := range f.readSections() {
 		if s.isBackend() && s.hasStats && !s.servesDirectly() {
