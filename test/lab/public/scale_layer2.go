@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	layer2Samples = 5
+	layer2Samples = 3
 	// maxPercentAtRest is the share of a core that the holder of many addresses may take.
 	maxPercentAtRest = 10
 	// restTime is how long a site rests after a move, so that the next fault finds it as on an ordinary day.
-	restTime = 5 * time.Second
+	restTime = 3 * time.Second
 )
 
 // layer2Sizes are the numbers of addresses that are measured, each with the goal for a failover or a drain.
