@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/buoy-lb/buoy/cmd/buoy/sandbox"
 	"github.com/buoy-lb/buoy/test/lab"
 )
 
@@ -76,13 +77,21 @@ func (f *layer2Figures) measure(s *site) error {
 	return nil
 }
 
-// awaitSegmentAtRest waits until the next fault may come.
+// awaitSegmentAtRest waits until the next fault may come. A warning about the earlier faults does not matter.
 func (s *site) awaitSegmentAtRest() {
-	if !s.keepalived {
-		_, err := s.awaitRest()
-		s.check(err)
-	}
 	s.pause(restTime)
+	if s.keepalived {
+		return
+	}
+	s.inTime(func(ctx context.Context) error {
+		return sandbox.Poll(ctx, "the addresses to be settled, with a standby", func(ctx context.Context) error {
+			status, err := s.lb(1).Status(ctx)
+			if err == nil && (!status.IsSettled() || status.Next == nil) {
+				err = errors.New(status.Summarize())
+			}
+			return err
+		})
+	})
 }
 
 // measureMoves causes a fault at the holder and repairs it, several times. It returns the median of the times until
