@@ -39,6 +39,10 @@
 // smaller subnet may ignore that request, and the address is then not kept. While an address is kept, the router gets
 // only probes. They end a second after it has fallen silent.
 //
+// With many addresses, a look at the interface, at its addresses or at keepalived serves all of them for up to 25 ms
+// (recent.go), and their probes share a socket (answers.go). Each renewal of an IPv6 address makes Linux go through all
+// multicast groups of the interface, of which each address has one. That cost grows with the square of the addresses.
+//
 // The right to write is checked right before the address is added, and again right after. If it has
 // ended in between, the address is removed before it has been announced.
 //
