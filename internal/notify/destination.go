@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -70,12 +71,19 @@ func (d *destination) stop() []message {
 	return slices.Clone(d.waiting)
 }
 
-// enqueueMessage queues m. It never blocks: if too many messages wait, it drops the oldest.
+// enqueueMessage queues m. It never blocks: if too many messages wait, it drops the oldest of the kind that
+// has the most. A move of many addresses has an alert for each, and these must not push out the alert about its cause.
 func (d *destination) enqueueMessage(m message) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.waiting) == maxAlerts {
-		oldest := slices.MinFunc(d.waiting, func(a, b message) int { return a.At.Compare(b.At) })
+		counts := map[string]int{}
+		for _, each := range d.waiting {
+			counts[each.Kind]++
+		}
+		oldest := slices.MinFunc(d.waiting, func(a, b message) int {
+			return cmp.Or(counts[b.Kind]-counts[a.Kind], a.At.Compare(b.At))
+		})
 		d.log.Error("too many alerts are waiting: the oldest is dropped", "title", oldest.Title)
 		i := slices.Index(d.waiting, oldest)
 		d.waiting = slices.Delete(d.waiting, i, i+1)
