@@ -22,7 +22,7 @@ import (
 const closeTimeout = 250 * time.Millisecond
 
 // maxRequest is how many bytes a peer may send raft before it gets an answer. Raft itself has no limit. The largest
-// request of a member is a snapshot or 64 log entries; see TestMaxRequest.
+// request of a member is a snapshot, or the log entries that limitEntries leaves; see TestMaxRequest.
 const maxRequest = 5 << 20
 
 // address is a host:port as a net.Addr.

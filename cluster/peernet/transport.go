@@ -122,11 +122,16 @@ func (t *transport) Close() error {
 
 // AppendEntriesPipeline opens a pipeline with the sender to id.
 func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
-	return t.senderTo(id).AppendEntriesPipeline(id, to)
+	pipeline, err := t.senderTo(id).AppendEntriesPipeline(id, to)
+	if err != nil {
+		return nil, err
+	}
+	return limitedPipeline{pipeline}, nil
 }
 
 // AppendEntries sends the request with the sender to id.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	limitEntries(req)
 	return t.senderTo(id).AppendEntries(id, to, req, resp)
 }
 
