@@ -27,8 +27,9 @@ type Alerts struct {
 	saidServedAt time.Time      // when this node last sent an end of another kind that says that clients are served
 	destinations []*destination // only Run changes them
 	// Run sets these. relay takes the alerts while there are no destinations.
-	node  string
-	relay *destination
+	node      string
+	relay     *destination
+	addresses int // the number of floating IPs
 
 	recent recentFacts
 
@@ -91,7 +92,7 @@ func (a *Alerts) Notify(e fsm.Event) {
 // event, so it takes the present from cluster.
 func (a *Alerts) Run(ctx context.Context, id Identity, cluster Cluster) {
 	toMembers := newDestination(urlTarget{target: relay{cluster}}, a.log)
-	a.withLock(func() { a.node, a.relay = id.Node, toMembers })
+	a.withLock(func() { a.node, a.relay, a.addresses = id.Node, toMembers, len(id.FloatingIPs) })
 	for _, d := range append(slices.Clone(a.destinations), a.relay) {
 		d.start(ctx, &a.recent)
 	}
@@ -183,7 +184,7 @@ func (a *Alerts) enqueueAlert(id Identity, due alert) {
 	m := id.newMessage(due)
 	a.log.Debug("alert", "kind", m.Kind, "over", m.Over, "title", m.Title, "reason", m.Reason)
 	for _, d := range a.listOutlets() {
-		d.enqueueMessage(m)
+		d.enqueueMessage(m, a.addresses)
 	}
 }
 
@@ -220,7 +221,7 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 			}
 			for _, d := range receivers {
 				if !slices.Contains(d.waiting, m) { // The same alert may have waited for several removed destinations.
-					d.enqueueMessage(m)
+					d.enqueueMessage(m, a.addresses)
 				}
 			}
 		}

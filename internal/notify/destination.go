@@ -18,7 +18,7 @@ import (
 const (
 	// sendTimeout bounds one call of a webhook, and the connection to a mail server.
 	sendTimeout = 10 * time.Second
-	// maxAlerts is how many alerts may wait for one destination that does not answer.
+	// maxAlerts is how many alerts may wait for one destination that does not answer, with one address.
 	maxAlerts = 32
 	// closedMailboxDelay is the time between two attempts for a closed mailbox. fail2ban bans a machine after a few
 	// refusals, and no recipient would get mail then.
@@ -45,7 +45,7 @@ type destination struct {
 
 	wake    chan struct{} // signals that waiting or closedUntil has changed; has room for one value
 	mu      sync.Mutex
-	waiting []message // at most maxAlerts; messages of the same kind, code and subject keep their order
+	waiting []message // messages of the same kind, code and subject keep their order
 	// closedUntil is when a closed mailbox may be tried again. Only a test is sent earlier.
 	closedUntil time.Time
 
@@ -71,12 +71,13 @@ func (d *destination) stop() []message {
 	return slices.Clone(d.waiting)
 }
 
-// enqueueMessage queues m. It never blocks: if too many messages wait, it drops the oldest of the kind that
-// has the most. A move of many addresses has an alert for each, and these must not push out the alert about its cause.
-func (d *destination) enqueueMessage(m message) {
+// enqueueMessage queues m, for a cluster with this many addresses. It never blocks: if too many messages wait, it drops
+// the oldest of the kind that has the most. A move has an alert for each address, so there is room for these, and they
+// must not push out the alert about its cause.
+func (d *destination) enqueueMessage(m message, addresses int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.waiting) == maxAlerts {
+	if len(d.waiting) >= maxAlerts+max(addresses-1, 0) {
 		counts := map[string]int{}
 		for _, each := range d.waiting {
 			counts[each.Kind]++
@@ -98,6 +99,10 @@ func (d *destination) peekMessage() (m message, ok bool) {
 	defer d.mu.Unlock()
 	if len(d.waiting) == 0 {
 		return m, false
+	}
+	if len(d.waiting) > maxAlerts { // The moves of many addresses must not hold up the news of a fault.
+		isNoMove := func(each message) bool { return each.Kind != string(fsm.EventMoved) }
+		return d.waiting[max(slices.IndexFunc(d.waiting, isNoMove), 0)], true
 	}
 	return d.waiting[0], true
 }

@@ -86,7 +86,7 @@ func (a *Alerts) sendForMember(relayed relayedMessage) error {
 	m.isEnd, m.tellsOfOutage, m.isMarkedLate = relayed.IsEnd, relayed.TellsOfOutage, relayed.IsMarkedLate
 	m.key = alertKey{kind: fsm.EventKind(m.Kind), subject: m.Subject, finding: m.Code, relayedFor: m.Node}
 	for _, d := range a.destinations {
-		d.enqueueMessage(m)
+		d.enqueueMessage(m, a.addresses)
 	}
 	return nil
 }
