@@ -88,7 +88,8 @@ func (ls *answerListeners) forget(key listenerKey, ip netip.Addr, answer *expect
 // read passes each answer to the probes that wait for it, until the socket is closed or fails.
 func (ls *answerListeners) read(key listenerKey, listener *answerListener) {
 	defer close(listener.done)
-	ownCards := sync.OnceValue(listOwnCards)
+	var recent recentLook[cards] // A burst of answers shares one list.
+	isOwn := func(mac net.HardwareAddr) bool { return recent.get(probeTimeout, listOwnCards).have(mac) }
 	for frame := make([]byte, maxFrame); ; {
 		n, err := listener.conn.Read(frame)
 		ip, from, isAnswer := parseAnswer(frame[:n])
@@ -103,7 +104,7 @@ func (ls *answerListeners) read(key listenerKey, listener *answerListener) {
 			return
 		}
 		for _, answer := range waiting {
-			if isAnswer && len(answer.from) == 0 && !bytes.Equal(from, answer.ownMAC) && !ownCards().have(from) {
+			if isAnswer && len(answer.from) == 0 && !bytes.Equal(from, answer.ownMAC) && !isOwn(from) {
 				answer.from <- slices.Clone(from)
 			}
 		}
