@@ -107,14 +107,19 @@ func (p *placer) compareService(holder, standby Candidate) serviceComparison {
 	return compared
 }
 
-// memoize returns the cached result for pair. If there is none yet, it calls compute and stores the result in cache.
-func memoize[T any](cache map[servicePair]T, pair servicePair, compute func(holder, standby *fsm.Service) T) T {
-	result, found := cache[pair]
+// remember returns the result in cache for key. If there is none yet, it calls compute and stores the result.
+func remember[K comparable, T any](cache map[K]T, key K, compute func() T) T {
+	result, found := cache[key]
 	if !found {
-		result = compute(pair.holder, pair.standby)
-		cache[pair] = result
+		result = compute()
+		cache[key] = result
 	}
 	return result
+}
+
+// memoize returns the cached result for pair. If there is none yet, it calls compute and stores the result in cache.
+func memoize[T any](cache map[servicePair]T, pair servicePair, compute func(holder, standby *fsm.Service) T) T {
+	return remember(cache, pair, func() T { return compute(pair.holder, pair.standby) })
 }
 
 // computeComparison does the uncached part of compareService: it compares two reports backend by backend. Either may be nil.

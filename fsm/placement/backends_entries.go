@@ -11,9 +11,9 @@ import (
 // address to it (fsm.Excuse); they are dropped as the member recovers.
 func (p *placer) backendEntries() (entries []fsm.Command) {
 	var reported []fsm.Backend
-	for _, addr := range p.Addresses {
-		holder, _ := p.findMember(addr.Holder)
-		if service := holder.reportedService(); service != nil && holder.Reachable && !addr.Moving && !service.Overdue {
+	for _, holder := range p.Members {
+		service := holder.reportedService()
+		if service != nil && holder.Reachable && p.countAddresses(holder, false) > 0 && !service.Overdue {
 			reported = append(reported, service.Backends...)
 		}
 	}

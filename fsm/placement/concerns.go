@@ -123,9 +123,12 @@ type concerns []concern
 // listConcerns returns what speaks against moving addr from its holder to standby, an eligible member.
 func (p *placer) listConcerns(addr Address, standby Candidate) concerns {
 	holder, _ := p.findMember(addr.Holder)
+	services := servicePair{holder.reportedService(), standby.reportedService()}
+	key := backendConcernsKey{services, holder.Member.ID, standby.Member.ID}
+	aboutBackends := remember(p.backendConcerns, key, func() concerns { return p.listBackendConcerns(holder, standby) })
 	all := slices.Concat(
 		p.listNetworkConcerns(addr, standby), p.listBalancerConcerns(addr, holder, standby),
-		p.listBackendConcerns(holder, standby), p.listCloudConcerns(addr, standby),
+		aboutBackends, p.listCloudConcerns(addr, standby),
 	)
 	slices.SortFunc(all, func(first, second concern) int { return cmp.Compare(first.kind, second.kind) })
 	return all

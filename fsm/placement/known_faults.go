@@ -22,19 +22,15 @@ func (p *placer) servesSomeClients(addr Address, holder Candidate) bool {
 	if service.Dead || holder.isStopped() || holder.hasLostAllServers() || p.servesOnlyErrors(holder) {
 		return false
 	}
-	var ports, backends []fsm.Backend
-	for _, backend := range p.backendsInUse(service) {
-		if backend.Port {
-			ports = append(ports, backend)
-		} else {
-			backends = append(backends, backend)
+	used := p.backendsInUse(service)
+	hasNoneOrWorking := func(isPort bool) bool {
+		isOfKind := func(backend fsm.Backend) bool { return backend.Port == isPort }
+		mayWork := func(backend fsm.Backend) bool {
+			return isOfKind(backend) && (backend.State != fsm.BackendBroken || answersFromBackup(backend))
 		}
+		return slices.ContainsFunc(used, mayWork) || !slices.ContainsFunc(used, isOfKind)
 	}
-	mayWork := func(backend fsm.Backend) bool {
-		return backend.State != fsm.BackendBroken || answersFromBackup(backend)
-	}
-	hasAny := func(list []fsm.Backend) bool { return len(list) == 0 || slices.ContainsFunc(list, mayWork) }
-	return hasAny(ports) && hasAny(backends)
+	return hasNoneOrWorking(true) && hasNoneOrWorking(false)
 }
 
 // isKnownBroken reports whether the clients of a backend or port would get errors on a standby. holder and standby are the reports

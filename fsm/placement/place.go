@@ -3,6 +3,7 @@ package placement
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -41,30 +42,46 @@ type placer struct {
 	wasSilent map[string]bool
 	// failedMembers is the result of listFailedMembers for the current holders.
 	failedMembers []fsm.FailedMember
-	// These maps cache the results of backendsInUse, compareService and findUnserved,
-	// which are the same for all addresses.
-	usedBackends  map[servicePair][]fsm.Backend
-	comparisons   map[servicePair]serviceComparison
-	unservedSizes map[servicePair]unservedBackends
+	// doubtsOf has the Doubts by their address.
+	doubtsOf map[netip.Addr][]fsm.Doubt
+	// These maps cache the results of listBackendConcerns, listBackendFaults, backendsInUse, compareService and
+	// findUnserved, which are the same for all addresses.
+	backendConcerns map[backendConcernsKey]concerns
+	backendFaults   map[*fsm.Service]Verdict
+	usedBackends    map[servicePair][]fsm.Backend
+	comparisons     map[servicePair]serviceComparison
+	unservedSizes   map[servicePair]unservedBackends
 }
 
 // servicePair is the key for cached comparisons: the reports of a holder and of a standby on their HAProxy.
 type servicePair struct{ holder, standby *fsm.Service }
+
+// backendConcernsKey names a holder and a standby, with their reports.
+type backendConcernsKey struct {
+	servicePair
+	holderID, standbyID string
+}
 
 func newPlacer(view View, now time.Time) *placer {
 	view.Members = slices.SortedFunc(slices.Values(view.Members), compareBestFirst)
 	p := &placer{
 		View: view, now: now, original: view.Addresses,
 		counts: map[string]addressCount{}, wasSilent: map[string]bool{},
-		usedBackends:  map[servicePair][]fsm.Backend{},
-		comparisons:   map[servicePair]serviceComparison{},
-		unservedSizes: map[servicePair]unservedBackends{},
+		doubtsOf:        map[netip.Addr][]fsm.Doubt{},
+		backendConcerns: map[backendConcernsKey]concerns{},
+		backendFaults:   map[*fsm.Service]Verdict{},
+		usedBackends:    map[servicePair][]fsm.Backend{},
+		comparisons:     map[servicePair]serviceComparison{},
+		unservedSizes:   map[servicePair]unservedBackends{},
 	}
 	for i := range view.Addresses {
 		p.count(i, 1)
 		for name, at := range view.Addresses[i].SilentAt {
 			p.wasSilent[name] = p.wasSilent[name] || !at.IsZero()
 		}
+	}
+	for _, record := range view.Doubts {
+		p.doubtsOf[record.IP] = append(p.doubtsOf[record.IP], record)
 	}
 	p.failedMembers = p.listFailedMembers()
 	return p

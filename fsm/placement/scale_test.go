@@ -76,3 +76,54 @@ func BenchmarkDecide(b *testing.B) {
 		})
 	}
 }
+
+// newViewWithBackends returns a View of three balancers, of which the first has all addresses. Clients use all
+// backends, and every second one is down on all balancers.
+func newViewWithBackends(addresses, backends int) View {
+	view := View{Self: "lb1", Leader: "lb1", Local: true}
+	var reported []fsm.Backend
+	for i := range backends {
+		backend := fsm.Backend{Name: fmt.Sprintf("app%04d", i), State: fsm.BackendWorks, Size: 5, Proven: true}
+		if i%2 == 1 {
+			backend.State, backend.Failing, backend.Missed = fsm.BackendBroken, true, true
+		}
+		reported = append(reported, backend)
+	}
+	view.Demand, _ = withReportedBackends(view.Demand, reported, start)
+	for i := range 3 {
+		id := fmt.Sprint("lb", i+1)
+		service := &fsm.Service{Backends: reported, SoftWeight: -20}
+		view.Members = append(view.Members, Candidate{
+			Member: fsm.Member{ID: id, Name: id, Role: fsm.RoleBalancer, Priority: 100},
+			Report: &fsm.Report{Health: fsm.HealthOK, Priority: 100, Service: service},
+			Voter:  true, Reachable: true, CaughtUp: true,
+		})
+	}
+	for i := range addresses {
+		ip := netip.AddrFrom4([4]byte{203, 0, 113, byte(i)})
+		view.Addresses = append(view.Addresses, Address{IP: ip, Holder: "lb1", From: "lb1"})
+	}
+	return view
+}
+
+func BenchmarkDecideForManyAddresses(b *testing.B) {
+	for _, backends := range []int{2, 200} {
+		view := newViewWithBackends(256, backends)
+		b.Run(fmt.Sprint(backends, " backends"), func(b *testing.B) {
+			for b.Loop() {
+				Decide(view, start)
+			}
+		})
+	}
+}
+
+// TestAddressesShareTheWorkForTheBackends: the work must grow with the sum of addresses and backends, not with their product.
+func TestAddressesShareTheWorkForTheBackends(t *testing.T) {
+	countAllocations := func(backends int) float64 {
+		view := newViewWithBackends(256, backends)
+		return testing.AllocsPerRun(3, func() { Decide(view, start) })
+	}
+	if few, many := countAllocations(2), countAllocations(200); many > few+256 {
+		t.Errorf("%.0f allocations for 200 backends, and %.0f for two", many, few)
+	}
+}

@@ -80,8 +80,8 @@ const (
 // HAProxy): since when the holder has had it, and how often it has recurred after a move. The result is blank if nothing is
 // stored, or if the symptom ended so long ago that it is forgotten (symptomTimes.retention).
 func (p *placer) loggedSymptomRecord(addr Address, symptom fsm.Symptom) fsm.Doubt {
-	for _, record := range p.Doubts {
-		if record.IP != addr.IP || record.Failure.Symptom != symptom {
+	for _, record := range p.doubtsOf[addr.IP] {
+		if record.Failure.Symptom != symptom {
 			continue
 		}
 		isPresent := record.Member != ""

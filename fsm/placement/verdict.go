@@ -130,6 +130,13 @@ func (p *placer) addServiceFaults(verdict *Verdict, holder Candidate) {
 		return
 	}
 	verdict.Stopped, verdict.Starved = service.Stopped, p.servesOnlyErrors(holder)
+	found := remember(p.backendFaults, service, func() Verdict { return p.listBackendFaults(service) })
+	verdict.Failing, verdict.NeverOpen = found.Failing, found.NeverOpen
+	verdict.OnBackup, verdict.Errors = found.OnBackup, found.Errors
+}
+
+// listBackendFaults returns a Verdict that has only the lists of the backends in service that have a fault.
+func (p *placer) listBackendFaults(service *fsm.Service) (verdict Verdict) {
 	for _, backend := range service.Backends {
 		usage, _ := p.Demand.Find(backend.Name)
 		hasWorked := backend.Proven || usage.Size > 0 || (backend.Port && p.worksAtAnyMember(backend.Name))
@@ -144,6 +151,7 @@ func (p *placer) addServiceFaults(verdict *Verdict, holder Candidate) {
 			verdict.Errors = append(verdict.Errors, backend.Name)
 		}
 	}
+	return verdict
 }
 
 // addHangs fills in the fields of verdict that describe a current or recent hang of the holder's balancer. Once a hang has lasted
