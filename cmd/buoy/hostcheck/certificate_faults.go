@@ -97,7 +97,7 @@ func (s *CertificateScan) recordFault(plan *scanPlan, at tlsEndpoint, target sit
 }
 
 // recheckFaults tries a handshake for each fault that has had none in this lap, beginning with those that have waited
-// longest. A fault that gets no answer stays, unless its site is known to be gone.
+// longest. A fault that gets no answer stays, unless its site is known to be gone or its endpoint is replaced.
 func (s *CertificateScan) recheckFaults(ctx context.Context, plan *scanPlan, until time.Time) {
 	endpoints := map[netip.Addr]tlsEndpoint{}
 	for _, at := range plan.endpoints {
@@ -120,6 +120,13 @@ func (s *CertificateScan) recheckFaults(ctx context.Context, plan *scanPlan, unt
 		}
 		// An endpoint is missing if its floating IP has moved away, or if HAProxy passes its TLS on.
 		at, isOpen := endpoints[key.listener]
+		if !isOpen && plan.isComplete && len(endpoints) > 0 { // The others take its place, and decide about the site.
+			isInterrupted[key.listener] = !s.checkEverywhere(ctx, plan, cmp.Or(target, fault.site))
+			if !isInterrupted[key.listener] {
+				delete(s.faults, key)
+			}
+			continue
+		}
 		if isOpen {
 			err := s.checkSite(ctx, plan, at, cmp.Or(target, fault.site))
 			isInterrupted[key.listener] = errors.Is(err, errInterrupted)
@@ -135,6 +142,16 @@ func (s *CertificateScan) recheckFaults(ctx context.Context, plan *scanPlan, unt
 			delete(s.faults, key)
 		}
 	}
+}
+
+// checkEverywhere checks a site at each endpoint. It returns false if a handshake must be repeated.
+func (s *CertificateScan) checkEverywhere(ctx context.Context, plan *scanPlan, target site) bool {
+	for _, at := range plan.endpoints {
+		if errors.Is(s.checkSite(ctx, plan, at, target), errInterrupted) {
+			return false
+		}
+	}
+	return true
 }
 
 // sortFaults returns the faults in the order of their sites, and then of their endpoints.

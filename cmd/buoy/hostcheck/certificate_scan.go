@@ -94,7 +94,8 @@ func (s *CertificateScan) adoptPlan(plan *scanPlan) {
 		s.loads++
 	}
 	hasOneExpired := !s.nextExpiry.IsZero() && time.Now().After(s.nextExpiry)
-	isNewLap := isReloaded || hasOneExpired || s.isLapFinished() || !slices.Equal(plan.sites, s.sites)
+	isNewLap := isReloaded || hasOneExpired || s.isLapFinished() || !slices.Equal(plan.sites, s.sites) ||
+		s.hasLostEndpoint(plan)
 	if isNewLap {
 		s.lap++
 		s.validUntil, s.nextExpiry = time.Time{}, time.Time{}
@@ -116,6 +117,17 @@ func (s *CertificateScan) adoptPlan(plan *scanPlan) {
 		}
 		s.endpoints[at.listener] = progress
 	}
+}
+
+// hasLostEndpoint reports whether the plan lacks an endpoint of the last one.
+func (s *CertificateScan) hasLostEndpoint(plan *scanPlan) bool {
+	kept := 0
+	for _, at := range plan.endpoints {
+		if s.endpoints[at.listener] != nil {
+			kept++
+		}
+	}
+	return kept < len(s.endpoints)
 }
 
 // isLapFinished reports whether each site and each fault has had its handshake in this lap.

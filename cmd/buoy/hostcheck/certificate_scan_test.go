@@ -58,6 +58,12 @@ func (h *fakeHAProxy) addEndpoint(ip string) {
 	h.endpoints = append(h.endpoints, tlsEndpoint{AddrPort: netip.AddrPortFrom(addr, 443), listener: addr})
 }
 
+// moveAddress lets the private address take the place of the floating IP.
+func (h *fakeHAProxy) moveAddress() {
+	h.endpoints = nil
+	h.addEndpoint("10.0.0.9")
+}
+
 func (h *fakeHAProxy) install(name string, days int) { h.ends[name] = time.Now().AddDate(0, 0, days) }
 
 func (h *fakeHAProxy) failWith(err error) { h.fails = func(tlsEndpoint, string) error { return err } }
@@ -169,7 +175,9 @@ func TestExpiryOutlastsMissingEvidence(t *testing.T) {
 		"the port is closed":     func(h *fakeHAProxy) { h.failWith(syscall.ECONNREFUSED) },
 		"handshakes fail":        func(h *fakeHAProxy) { h.failWith(io.EOF) },
 		"they do after a reload": func(h *fakeHAProxy) { h.process++; h.failWith(io.EOF) },
-		"the address has moved":  func(h *fakeHAProxy) { h.endpoints = nil },
+		"no endpoint is left":    func(h *fakeHAProxy) { h.endpoints = nil },
+		"the address has moved":  func(h *fakeHAProxy) { h.moveAddress() },
+		"the next one hangs":     func(h *fakeHAProxy) { h.moveAddress(); h.failWith(context.DeadlineExceeded) },
 		"only its handshake fails": func(h *fakeHAProxy) {
 			h.fails = func(_ tlsEndpoint, name string) error { return map[string]error{lastName: io.EOF}[name] }
 		},
@@ -255,6 +263,33 @@ func TestRepairEndsTheReportAtOnce(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// TestFaultEndsWithItsEndpoint: after a move, the private address decides at once, wherever the scan is.
+func TestFaultEndsWithItsEndpoint(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(h *fakeHAProxy)
+		want   fsm.CertificateState
+	}{
+		"only the floating IP has HTTPS": {func(h *fakeHAProxy) { h.failWith(syscall.ECONNREFUSED) }, ""},
+		"renewed without a reload":       {func(h *fakeHAProxy) { h.install(lastName, 60) }, fsm.CertificateValid},
+	} {
+		for _, inspections := range []int{0, 1} { // of the next lap, before the move
+			t.Run(fmt.Sprint(name, "/", inspections), func(t *testing.T) {
+				runWithSites(t, 99, func(h *fakeHAProxy) {
+					h.wantExpired("before", h.finish())
+					for range inspections {
+						h.inspect()
+					}
+					h.moveAddress()
+					test.change(h)
+					if found := h.inspect(); found.Fault != nil || found.Expired != 0 || found.State != test.want {
+						h.Errorf("%+v", found)
+					}
+				})
+			})
+		}
 	}
 }
 
