@@ -28,6 +28,9 @@ var httpsPort uint16 = 443
 // closeTimeout is how long a server may take to close a connection. Tests raise it.
 var closeTimeout = time.Second
 
+// listTimeout bounds HAProxy's list of certificates, so that time is left for handshakes. Tests change it.
+var listTimeout = 5 * time.Second
+
 const (
 	// renewalPeriod is how long before it expires a certificate should have been renewed. For a short-lived certificate, the
 	// period is a tenth of its lifetime.

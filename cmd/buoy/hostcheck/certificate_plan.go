@@ -43,6 +43,8 @@ type scanPlan struct {
 	processes []int  // the IDs of the HAProxies that answer at their stats sockets
 	// isComplete is false if HAProxy has not answered, so that sites and listed may lack names.
 	isComplete bool
+	// isListSlow says that HAProxy answers, but does not finish its list of certificates in time. listed is then empty.
+	isListSlow bool
 
 	listed      map[string]*x509.Certificate // the certificates that HAProxy lists, by file
 	dueFiles    map[listedKey]string         // the files of those that are due for renewal
@@ -60,9 +62,10 @@ type listedKey struct {
 }
 
 // planScan finds the endpoints and the sites. If HAProxy lists its certificates on the stats socket, the names come
-// from that list. Otherwise they come from named, or from HAProxy's configuration if named is nil.
-func planScan(ctx context.Context, c *config.Config, named map[string]string) *scanPlan {
-	plan := &scanPlan{config: c, fetch: fetchCertificate}
+// from that list. Otherwise they come from named, or from HAProxy's configuration if named is nil. With
+// isListSlow, it does not ask for the list.
+func planScan(ctx context.Context, c *config.Config, named map[string]string, isListSlow bool) *scanPlan {
+	plan := &scanPlan{config: c, isListSlow: isListSlow, fetch: fetchCertificate}
 	plan.queryHAProxies(ctx)
 	plan.endpoints = findTLSEndpoints(ctx, c)
 
@@ -90,25 +93,43 @@ func planScan(ctx context.Context, c *config.Config, named map[string]string) *s
 // queryHAProxies asks each checked HAProxy for its process and its certificates.
 func (p *scanPlan) queryHAProxies(ctx context.Context) {
 	p.listed, p.isComplete = map[string]*x509.Certificate{}, true
+	listing, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
 	isChecked := false
 	for _, check := range p.config.Checks {
 		if check.HAProxy == nil {
 			continue
 		}
 		isChecked = true
-		limit, cancel := context.WithTimeout(ctx, socketTimeout)
-		process, _ := healthcheck.QueryPID(limit, check.HAProxy.Socket)
-		cancel()
+		process := queryProcess(ctx, check.HAProxy.Socket)
 		if process == 0 {
 			continue
 		}
-		listed, err := healthcheck.Certificates(ctx, check.HAProxy.Socket) // A long list takes more than socketTimeout.
-		maps.Copy(p.listed, listed)
-		p.processes, p.isComplete = append(p.processes, process), p.isComplete && err == nil
+		p.processes = append(p.processes, process)
+		if p.isListSlow {
+			continue
+		}
+		switch listed, err := healthcheck.Certificates(listing, check.HAProxy.Socket); {
+		case err == nil:
+			maps.Copy(p.listed, listed)
+		case queryProcess(ctx, check.HAProxy.Socket) == process: // It has neither hung nor been reloaded.
+			p.isListSlow = true
+			clear(p.listed)
+		default:
+			p.isComplete = false
+		}
 	}
 	if isChecked && len(p.processes) == 0 {
 		p.isComplete = false
 	}
+}
+
+// queryProcess returns the ID of the HAProxy at a stats socket, or 0 if it does not answer.
+func queryProcess(ctx context.Context, socket string) int {
+	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
+	defer cancel()
+	process, _ := healthcheck.QueryPID(ctx, socket)
+	return process
 }
 
 // indexListed returns the names of the listed certificates that are due for renewal, each with its file. It adds the

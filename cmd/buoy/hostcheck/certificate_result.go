@@ -30,14 +30,15 @@ type Certificates struct {
 	IsUnfinished bool
 	// Checked is how many of the Names the scan has reached.
 	Checked, Names int
-	// IsListed says that HAProxy lists its certificates, so that only a few names need a handshake.
+	// IsListed says that HAProxy lists its certificates, if only too slowly, so that a higher level would not help.
 	IsListed bool
 }
 
 // summarize returns what the scan knows after an inspection.
 func (s *CertificateScan) summarize(ctx context.Context, plan *scanPlan) Certificates {
 	result := Certificates{
-		Expired: s.countExpired(), Names: len(plan.sites), Checked: len(plan.sites), IsListed: len(plan.listed) > 0,
+		Expired: s.countExpired(), Names: len(plan.sites), Checked: len(plan.sites),
+		IsListed:     len(plan.listed) > 0 || plan.isListSlow,
 		IsUnfinished: !s.isLapFinished() || (!plan.isComplete && len(plan.endpoints) > 0),
 	}
 	if endpoints := len(plan.endpoints); endpoints > 0 {

@@ -32,6 +32,7 @@ type CertificateScan struct {
 	config      *config.Config
 	processes   []int
 	sites       []site
+	isListSlow  bool
 	inspections int
 	last        Certificates
 
@@ -63,7 +64,10 @@ func InspectCertificates(ctx context.Context, c *config.Config, named map[string
 func (s *CertificateScan) Inspect(
 	ctx context.Context, c *config.Config, named map[string]string, duration time.Duration,
 ) Certificates {
-	return s.runPlan(ctx, planScan(ctx, c, named), duration)
+	// A slow list is tried once in a lap, because it takes longer than the handshakes of an inspection.
+	plan := planScan(ctx, c, named, s.isListSlow && !s.isLapFinished())
+	s.isListSlow = plan.isListSlow
+	return s.runPlan(ctx, plan, duration)
 }
 
 // runPlan makes the handshakes of one inspection. Known faults come first, so that a renewal shows at once. They have

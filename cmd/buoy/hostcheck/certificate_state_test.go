@@ -120,3 +120,24 @@ func TestStateOfCertificates(t *testing.T) {
 		})
 	}
 }
+
+// TestSlowListOfCertificates: the names in the files take the place of the list, until the next lap.
+func TestSlowListOfCertificates(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "a.example.com"), 60)
+	write(t, filepath.Join(dir, "b.example.com"), -1)
+	c := serve(t, dir, "operator", "ssl crt DIR")
+	defer func(former time.Duration) { listTimeout = former }(listTimeout)
+	var scan CertificateScan
+
+	listTimeout = 0
+	scan.Inspect(t.Context(), c, nil, 0) // This begins a lap, without time for a handshake.
+	listTimeout = time.Hour
+	got := scan.Inspect(t.Context(), c, nil, time.Hour)
+	if !scan.isListSlow || got.IsUnfinished || got.State != fsm.CertificateValid || got.Expired != 1 {
+		t.Errorf("without the list: %+v", got)
+	}
+	if got := scan.Inspect(t.Context(), c, nil, time.Hour); scan.isListSlow || got.Expired != 1 {
+		t.Errorf("in the next lap: %+v", got)
+	}
+}
