@@ -97,17 +97,21 @@ func (s *CertificateScan) noteListed(plan *scanPlan, expired int) {
 
 // chooseState returns the state for the other fields of result.
 func (s *CertificateScan) chooseState(ctx context.Context, plan *scanPlan, result Certificates) fsm.CertificateState {
+	// Without a connection, nothing shows which listed certificates clients get. A fault of an earlier lap does not.
+	mayServeValid := plan.firstValid != nil && !s.hasSeenExpired
 	switch former := s.last.State; {
 	case !result.ValidUntil.IsZero():
 		return fsm.CertificateValid
+	case result.IsUnfinished && former == fsm.CertificateExpired && mayServeValid:
+		return fsm.CertificateDoubtful
 	case result.IsUnfinished && (former == fsm.CertificateExpired || former == fsm.CertificateDoubtful):
 		return former // Only a valid certificate or a whole lap ends these states.
 	case result.IsUnfinished:
 		return fsm.CertificateUnchecked
 	case result.Expired == 0 && s.unreached == nil:
 		return "" // This machine has no certificate that buoy can see.
-	case result.Expired == 0 && plan.firstValid != nil:
-		return fsm.CertificateDoubtful // Without a connection, nothing shows which listed certificates clients get.
+	case mayServeValid:
+		return fsm.CertificateDoubtful
 	case plan.hasNoOthers(ctx, result.Expired):
 		return fsm.CertificateExpired
 	}

@@ -44,6 +44,7 @@ type CertificateScan struct {
 
 	// The latest and the earliest end of the valid certificates that this lap has seen.
 	validUntil, nextExpiry time.Time
+	hasSeenExpired         bool // a handshake of this lap has shown an expired certificate
 }
 
 // endpointProgress says how far the scan has come at one endpoint.
@@ -102,7 +103,7 @@ func (s *CertificateScan) adoptPlan(plan *scanPlan) {
 		s.hasLostEndpoint(plan)
 	if isNewLap {
 		s.lap++
-		s.validUntil, s.nextExpiry = time.Time{}, time.Time{}
+		s.validUntil, s.nextExpiry, s.hasSeenExpired = time.Time{}, time.Time{}, false
 	}
 	s.config, s.sites = plan.config, plan.sites
 
@@ -200,7 +201,11 @@ func (s *CertificateScan) checkSite(ctx context.Context, plan *scanPlan, at tlsE
 		delete(s.faults, faultKey{at.listener, target.name})
 		return nil
 	}
-	if leaf != nil && !hasExpired(leaf) {
+	switch {
+	case leaf == nil:
+	case hasExpired(leaf):
+		s.hasSeenExpired = true
+	default:
 		s.noteValid(leaf)
 	}
 	s.recordFault(plan, at, target, leaf)

@@ -35,6 +35,7 @@ type fakeHAProxy struct {
 	ends       map[string]time.Time // of the certificates, by name
 	fails      func(at tlsEndpoint, name string) error
 	handshakes []string
+	listed     map[string]*x509.Certificate // nil at level user
 }
 
 // runWithSites runs a test with a HAProxy that has so many sites with valid certificates, and lastName, whose
@@ -93,6 +94,11 @@ func (h *fakeHAProxy) inspect() Certificates {
 		for _, name := range slices.Sorted(maps.Keys(h.ends)) {
 			plan.sites = append(plan.sites, site{name: name, file: name + ".pem"})
 		}
+	}
+	if h.listed != nil {
+		plan.listed = h.listed
+		plan.indexListed()
+		slices.SortFunc(plan.sites, compareSites)
 	}
 	return h.scan.runPlan(h.Context(), plan, time.Second)
 }
@@ -333,4 +339,30 @@ func TestStateDuringALongScan(t *testing.T) {
 		h.failWith(context.DeadlineExceeded)
 		want("in a process that has shown nothing", h.inspect(), fsm.CertificateUnchecked)
 	})
+}
+
+// TestOldFaultDoesNotOutweighTheList: without a handshake, clients may get the valid certificate that HAProxy lists.
+func TestOldFaultDoesNotOutweighTheList(t *testing.T) {
+	for name, breakIt := range map[string]func(h *fakeHAProxy){
+		"the port is closed":             func(h *fakeHAProxy) { h.failWith(syscall.ECONNREFUSED) },
+		"handshakes fail after a reload": func(h *fakeHAProxy) { h.process++; h.failWith(io.EOF) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWithSites(t, 0, func(h *fakeHAProxy) {
+				h.listed = map[string]*x509.Certificate{
+					"expired.pem": {DNSNames: []string{lastName}, NotAfter: h.ends[lastName]},
+					"valid.pem":   {DNSNames: []string{"other.example.com"}, NotAfter: time.Now().AddDate(0, 0, 60)},
+				}
+				if found := h.finish(); found.State != fsm.CertificateExpired {
+					h.Fatalf("while handshakes show that clients get no valid one: %+v", found)
+				}
+				breakIt(h)
+				found := h.inspect()
+				h.wantExpired("afterwards", found)
+				if found.State != fsm.CertificateDoubtful {
+					h.Errorf("%+v", found)
+				}
+			})
+		})
+	}
 }
