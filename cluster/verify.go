@@ -10,6 +10,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/clock"
 )
 
 // outdatedVerifyInterval is the time between two verifications while the cloud still names a former holder.
@@ -117,10 +118,21 @@ var verifyDelaysAfterMove = []time.Duration{
 	2 * time.Second, 3 * time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second,
 }
 
+// chooseVerifyDelay returns a random delay within a fifth of interval. The delay ends with a tick if that range has one,
+// so that the verifications of many addresses share a step.
+func chooseVerifyDelay(interval time.Duration) time.Duration {
+	shortest, longest := interval-interval/5, interval+interval/5
+	firstTick := shortest + (clock.UntilNext(tickInterval)-shortest%tickInterval+tickInterval)%tickInterval
+	if firstTick > longest {
+		return shortest + rand.N(longest-shortest+1)
+	}
+	return firstTick + tickInterval*rand.N((longest-firstTick)/tickInterval+1)
+}
+
 // planVerification returns when to verify the address again. After a move, each call uses up one of
 // verifyDelaysAfterMove.
 func (a *address) planVerification(interval time.Duration) time.Time {
-	interval = time.Duration(float64(interval) * (0.8 + 0.4*rand.Float64()))
+	interval = chooseVerifyDelay(interval)
 	if a.isConfirmed() && a.verificationsSinceMove < len(verifyDelaysAfterMove) {
 		interval = min(interval, verifyDelaysAfterMove[a.verificationsSinceMove])
 		a.verificationsSinceMove++
