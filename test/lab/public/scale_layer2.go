@@ -46,7 +46,7 @@ func (l *runner) measureLayer2(ctx context.Context) (missed error) {
 		if err := l.onSite(ctx, lab.Layer2, setup, buoy.measure); err != nil {
 			return err
 		}
-		setup.Witness = false
+		setup.Witness, setup.Size.Machines = false, 2
 		if err := l.onSiteOf(ctx, lab.Layer2, setup, true, keepalived.measure); err != nil {
 			return err
 		}
@@ -94,14 +94,26 @@ func (s *site) awaitSegmentAtRest() {
 	})
 }
 
+// awaitSingleHolder returns the machine that has the first address, as soon as no other has it too.
+func (s *site) awaitSingleHolder() (holder *lab.Balancer) {
+	s.inTime(func(ctx context.Context) error {
+		return sandbox.Poll(ctx, "a single holder", func(context.Context) error {
+			if holder = s.Holder(); holder == nil {
+				return errors.New("no machine has the first address, or several have")
+			}
+			return nil
+		})
+	})
+	return holder
+}
+
 // measureMoves causes a fault at the holder and repairs it, several times. It returns the median of the times until
 // another machine has announced all addresses.
 func (s *site) measureMoves(fault, repair func(*lab.Balancer)) time.Duration {
 	var samples []time.Duration
 	for range layer2Samples {
-		holder := s.Holder()
-		if holder == nil || s.failure() != nil {
-			s.check(errors.New("no single machine has the first address"))
+		holder := s.awaitSingleHolder()
+		if s.failure() != nil || holder == nil {
 			return 0
 		}
 		took, err := s.measureMove(holder, fault)
