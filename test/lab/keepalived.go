@@ -123,7 +123,11 @@ func (k Keepalived) Start(b *Balancer) (*sandbox.Process, error) {
 		_ = os.Remove(file) // mostly there is none
 	}
 	// On no host: net_namespace takes it there.
-	p, err := b.world.start(nil, inheritNice(0), write, nil, "keepalived", "-n", "-l", "-D", "-P", "-f", b.configFile(), "-p", pids[0], "-r", pids[1])
+	argv := []string{"keepalived", "-n", "-l", "-P", "-f", b.configFile(), "-p", pids[0], "-r", pids[1]}
+	if len(b.world.opts.floatingIPs()) <= 2 { // A line for each announcement would slow many addresses down.
+		argv = append(argv, "-D")
+	}
+	p, err := b.world.start(nil, inheritNice(0), write, nil, argv...)
 	write.Close() // the child has its own
 	if err != nil {
 		return nil, errors.Join(err, read.Close(), log.Close())
