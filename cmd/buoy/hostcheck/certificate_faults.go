@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
@@ -121,11 +122,15 @@ func (s *CertificateScan) recheckFaults(ctx context.Context, plan *scanPlan, unt
 		// An endpoint is missing if its floating IP has moved away, or if HAProxy passes its TLS on.
 		at, isOpen := endpoints[key.listener]
 		if !isOpen && plan.isComplete && len(endpoints) > 0 { // The others take its place, and decide about the site.
-			isInterrupted[key.listener] = !s.checkEverywhere(ctx, plan, cmp.Or(target, fault.site))
-			if !isInterrupted[key.listener] {
-				delete(s.faults, key)
+			isAnswered, mustRepeat := s.checkEverywhere(ctx, plan, cmp.Or(target, fault.site))
+			if isInterrupted[key.listener] = mustRepeat; mustRepeat {
+				continue
 			}
-			continue
+			// If none answers, the fault keeps the address from returning. A valid certificate must not be outweighed so.
+			if isAnswered || s.last.State == fsm.CertificateValid {
+				delete(s.faults, key)
+				continue
+			}
 		}
 		if isOpen {
 			err := s.checkSite(ctx, plan, at, cmp.Or(target, fault.site))
@@ -144,14 +149,19 @@ func (s *CertificateScan) recheckFaults(ctx context.Context, plan *scanPlan, unt
 	}
 }
 
-// checkEverywhere checks a site at each endpoint. It returns false if a handshake must be repeated.
-func (s *CertificateScan) checkEverywhere(ctx context.Context, plan *scanPlan, target site) bool {
+// checkEverywhere checks a site at each endpoint. It reports whether any has answered, and whether a handshake
+// must be repeated.
+func (s *CertificateScan) checkEverywhere(
+	ctx context.Context, plan *scanPlan, target site,
+) (isAnswered, mustRepeat bool) {
 	for _, at := range plan.endpoints {
-		if errors.Is(s.checkSite(ctx, plan, at, target), errInterrupted) {
-			return false
+		err := s.checkSite(ctx, plan, at, target)
+		if errors.Is(err, errInterrupted) {
+			return isAnswered, true
 		}
+		isAnswered = isAnswered || err == nil
 	}
-	return true
+	return isAnswered, false
 }
 
 // sortFaults returns the faults in the order of their sites, and then of their endpoints.

@@ -112,7 +112,7 @@ func (p *scanPlan) queryHAProxies(ctx context.Context) {
 		switch listed, err := healthcheck.Certificates(listing, check.HAProxy.Socket); {
 		case err == nil:
 			maps.Copy(p.listed, listed)
-		case queryProcess(ctx, check.HAProxy.Socket) == process: // It has neither hung nor been reloaded.
+		case listing.Err() != nil && queryProcess(ctx, check.HAProxy.Socket) == process: // It does not hang.
 			p.isListSlow = true
 			clear(p.listed)
 		default:

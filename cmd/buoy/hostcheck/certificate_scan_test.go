@@ -366,3 +366,17 @@ func TestOldFaultDoesNotOutweighTheList(t *testing.T) {
 		})
 	}
 }
+
+// TestOnlyCertificateStaysExpiredAfterAMove: otherwise the address would return to a balancer that serves nobody.
+func TestOnlyCertificateStaysExpiredAfterAMove(t *testing.T) {
+	runWithSites(t, 0, func(h *fakeHAProxy) {
+		before := h.finish()
+		h.moveAddress()
+		h.failWith(syscall.ECONNREFUSED)
+		for range 3 {
+			if found := h.inspect(); found.Fault == nil || found.State != before.State {
+				h.Errorf("%+v, want the state %q", found, before.State)
+			}
+		}
+	})
+}
