@@ -100,7 +100,8 @@ func (d *destination) peekMessage() (m message, ok bool) {
 	if len(d.waiting) == 0 {
 		return m, false
 	}
-	if len(d.waiting) > maxAlerts { // The moves of many addresses must not hold up the news of a fault.
+	// The moves of many addresses must not hold up the news of a fault, unless the target has just refused that.
+	if len(d.waiting) > maxAlerts && d.failure.Load() == nil {
 		isNoMove := func(each message) bool { return each.Kind != string(fsm.EventMoved) }
 		return d.waiting[max(slices.IndexFunc(d.waiting, isNoMove), 0)], true
 	}

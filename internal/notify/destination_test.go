@@ -1,8 +1,12 @@
 package notify
 
 import (
+	"context"
+	"errors"
 	"strconv"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -30,4 +34,33 @@ func TestMovesOfManyAddressesDisplaceNoOtherAlert(t *testing.T) {
 	if next, _ := d.peekMessage(); next != fault || len(d.waiting) >= 2*addresses {
 		t.Errorf("%d alerts wait after two moves, and the next is %+v; want the fault", len(d.waiting), next)
 	}
+}
+
+// pickyTarget refuses all messages but those about moves, which it counts.
+type pickyTarget struct{ moves *atomic.Int64 }
+
+func (pickyTarget) displayName() string { return "picky" }
+
+func (p pickyTarget) sendMessage(_ context.Context, m message) (string, error) {
+	if m.Kind != string(fsm.EventMoved) {
+		return "", errors.New("400 Bad Request")
+	}
+	p.moves.Add(1)
+	return "", nil
+}
+
+func TestRefusedAlertHoldsUpNoMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const addresses = 50
+		target := pickyTarget{new(atomic.Int64)}
+		d := newDestination(urlTarget{target: target}, hclog.NewNullLogger())
+		d.start(t.Context(), new(recentFacts))
+		d.enqueueMessage(message{Kind: string(fsm.EventUnreachable), At: time.Now()}, addresses)
+		enqueueMoves(d, addresses)
+		time.Sleep(24 * time.Hour)
+		d.stop()
+		if sent := target.moves.Load(); sent != addresses {
+			t.Errorf("%d moves were sent, want all", sent)
+		}
+	})
 }
