@@ -91,11 +91,14 @@ func (l *link) hasLostAddress(index int, ip netip.Addr) bool {
 			return false
 		}
 	}
-	if found, err := l.findAddress(ip); err == nil && findEntry(found, index, ip) == nil {
-		return true
-	}
-	list, err := l.listAddresses() // A flush may be more recent than the shared list.
-	return err == nil && findEntry(list, index, ip) == nil
+	// The list of listRecent may be older than the flush. This one is from after the first route was missed.
+	list := l.afterMissedRoute.get(l.maxLookAge(), func() *listing {
+		if list, err := l.listUnless(func() bool { return false }); err == nil {
+			return &list
+		}
+		return nil
+	})
+	return list != nil && findEntry(list.byIP[ip], index, ip) == nil
 }
 
 // findEntry returns an entry of list for ip on the interface with this index, or nil. It prefers a foreign one.

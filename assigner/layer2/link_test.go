@@ -23,7 +23,7 @@ func claimMany(t *testing.T, p *Provider, first netip.Addr, n int) (ips []netip.
 	return ips
 }
 
-// TestWaitingCallersShareAList: after a flush, all keepers need the list at once.
+// TestWaitingCallersShareAList: after a move, all verifications need the list at once.
 func TestWaitingCallersShareAList(t *testing.T) {
 	const callers = 100
 	newSegment(t, "lb1")
@@ -61,7 +61,7 @@ func TestFiguresOfAFlushWithManyAddresses(t *testing.T) {
 				own := &net.IPNet{IP: net.IPv4(10, 0, byte(i>>8), byte(i)), Mask: net.CIDRMask(32, 32)}
 				must(t, netlink.AddrAdd(other, &netlink.Addr{IPNet: own}))
 			}
-			p := newProvider(t, Options{})
+			p := newProvider(t, Options{IPs: listFollowing(first)[:100]})
 			ips := claimMany(t, p, netip.MustParseAddr(first), 100)
 			wantAllBack := func(when string) {
 				t.Helper()

@@ -20,7 +20,7 @@ type addressList struct {
 	last     listing
 	err      error
 	listedAt time.Time
-	changed  map[netip.Addr]bool // this process may have added or removed these since listedAt
+	changed  map[netip.Addr]bool // this process may have added or removed these since the list was begun
 }
 
 // listing is one list of the kernel's addresses. Nobody changes it.
@@ -47,15 +47,15 @@ func newListing(all []netlink.Addr) listing {
 }
 
 // listAddresses lists the addresses of all interfaces. The caller must not change the list: all callers that are
-// waiting when a list is begun share it. With thousands of addresses, a list for each keeper would take so long that
-// the floating IPs expire.
+// waiting when a list is begun share it.
 func (l *link) listAddresses() ([]netlink.Addr, error) {
 	list, err := l.listUnless(func() bool { return false })
 	return list.all, err
 }
 
 // listRecent is like listAddresses for a question about ip. Each address asks several times in a move, so they share a
-// list for a few milliseconds. It may lack what another program has just changed, but never what this process has
+// list for a few milliseconds. With thousands of addresses, a list for each keeper would take so long that the floating
+// IPs expire. The list may lack what another program has just changed, but never what this process has
 // changed about ip.
 func (l *link) listRecent(ip netip.Addr) (listing, error) {
 	return l.listUnless(func() bool {
@@ -69,9 +69,8 @@ func (l *link) listUnless(isGoodEnough func() bool) (listing, error) {
 	l.listed.mu.Lock()
 	defer l.listed.mu.Unlock()
 	if !isGoodEnough() && l.listed.begun.CompareAndSwap(begunBefore, begunBefore+1) {
-		listedAt := time.Now()
 		all, err := l.dumpAddresses()
-		l.listed.last, l.listed.err, l.listed.listedAt = newListing(all), err, listedAt
+		l.listed.last, l.listed.err, l.listed.listedAt = newListing(all), err, time.Now()
 		l.listed.changed = map[netip.Addr]bool{}
 	}
 	return l.listed.last, l.listed.err
