@@ -97,8 +97,8 @@ func (n *Node) probeTarget(ctx context.Context, id string) targetAnswer {
 	return targetAnswer{id, contact, err}
 }
 
-// revalidateOrder returns an error if order must no longer be sent. The commit of the ticket took time, and the target's
-// answer may have news, so it waits for the loop's next Decision. fromInstance is the same as in takeTicket.
+// revalidateOrder returns an error if order must no longer be sent. The commit of the ticket took time, and the
+// target's answer may have news, so it waits for the loop's next Decision. fromInstance is the same as in takeTicket.
 func (f *claimFence) revalidateOrder(
 	ctx context.Context, order fsm.Order, fromInstance string, target targetAnswer,
 ) error {

@@ -118,8 +118,8 @@ var verifyDelaysAfterMove = []time.Duration{
 	2 * time.Second, 3 * time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second,
 }
 
-// chooseVerifyDelay returns a random delay within a fifth of interval. The delay ends with a tick if that range has one,
-// so that the verifications of many addresses share a step.
+// chooseVerifyDelay returns a random delay within a fifth of interval. The delay ends with a tick if that range has
+// one, so that the verifications of many addresses share a step.
 func chooseVerifyDelay(interval time.Duration) time.Duration {
 	shortest, longest := interval-interval/5, interval+interval/5
 	firstTick := shortest + (clock.UntilNext(tickInterval)-shortest%tickInterval+tickInterval)%tickInterval

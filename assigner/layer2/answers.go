@@ -75,7 +75,8 @@ func (ls *answerListeners) forget(key listenerKey, ip netip.Addr, answer *expect
 	defer ls.mu.Unlock()
 	waiting := answer.waiting
 	// The reader may still use the old slice.
-	waiting[ip] = slices.DeleteFunc(slices.Clone(waiting[ip]), func(each *expectedAnswer) bool { return each == answer })
+	isOver := func(each *expectedAnswer) bool { return each == answer }
+	waiting[ip] = slices.DeleteFunc(slices.Clone(waiting[ip]), isOver)
 	if len(waiting[ip]) == 0 {
 		delete(waiting, ip)
 	}

@@ -7,8 +7,9 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// LoggedAddresses builds the Address for each of the floating IPs from the state in the Raft log. spread is true if they
-// are distributed over the balancers. The caller adds what it has learned from the cloud: Unverified, Away and FoundAt.
+// LoggedAddresses builds the Address for each of the floating IPs from the state in the Raft log. spread is true if
+// they are distributed over the balancers. The caller adds what it has learned from the cloud: Unverified, Away and
+// FoundAt.
 func LoggedAddresses(state fsm.State, ips []netip.Addr, spread bool, now time.Time) []Address {
 	addrs, indexOf := make([]Address, len(ips)), make(map[netip.Addr]int, len(ips))
 	for i, ip := range ips {
@@ -40,8 +41,9 @@ func LoggedAddresses(state fsm.State, ips []netip.Addr, spread bool, now time.Ti
 // newLoggedAddress returns the Address for ip without its refusals and its past moves.
 func newLoggedAddress(state fsm.State, ip netip.Addr, spread bool) Address {
 	addr := Address{
-		IP: ip, From: state.Claims[ip].Holder, Pinned: state.Pinned, LastMove: fsm.LastMove{Next: state.Orders[ip].Code},
-		Refused: map[string]time.Time{}, Trials: map[fsm.Symptom]fsm.Transition{},
+		IP: ip, From: state.Claims[ip].Holder, Pinned: state.Pinned,
+		LastMove: fsm.LastMove{Next: state.Orders[ip].Code},
+		Refused:  map[string]time.Time{}, Trials: map[fsm.Symptom]fsm.Transition{},
 		CutOffAt: map[string]time.Time{}, SilentAt: map[string]time.Time{},
 	}
 	if spread {

@@ -106,8 +106,8 @@ func (f Finding) repeatsCloudError(other Finding) bool {
 	return false
 }
 
-// ListProblemsToAlert returns the ShownProblems, except those whose fault causes another alert, has had its alert, or is
-// expected during a drain.
+// ListProblemsToAlert returns the ShownProblems, except those whose fault causes another alert, has had its alert,
+// or is expected during a drain.
 func (s Status) ListProblemsToAlert() []Finding {
 	all := indexFindings(s.Findings, s.Problems)
 	return slices.DeleteFunc(s.ShownProblems(), func(f Finding) bool { return s.needsNoAlert(f, all) })
@@ -131,5 +131,6 @@ func (s Status) needsNoAlert(f Finding, all findingIndex) bool {
 func (f Finding) sharesFaultWithAlert(other Finding) bool {
 	explainsMember := f.Member == other.Member && other.Code == Unanswered
 	explainsAddress := f.Address.IsValid() && f.Address == other.Address && other.Code != AddressMissing
-	return other.Code != f.Code && other.Code.Meaning().Alert.Kind != "" && (explainsMember || explainsAddress || other.isHiddenBy(f))
+	hasOtherAlert := other.Code != f.Code && other.Code.Meaning().Alert.Kind != ""
+	return hasOtherAlert && (explainsMember || explainsAddress || other.isHiddenBy(f))
 }

@@ -42,8 +42,9 @@ func dropPossiblyManaged(root string, ips []netip.Addr) []netip.Addr {
 	return ips
 }
 
-// findMoved returns a function that reports whether one of all may move an address. Setup's list counts until the daemon
-// has understood a newer configuration, because the daemon must start wherever setup has accepted the configuration.
+// findMoved returns a function that reports whether one of all may move an address. Setup's list counts until the
+// daemon has understood a newer configuration, because the daemon must start wherever setup has accepted the
+// configuration.
 func findMoved(root string, all []Keepalived) func(netip.Addr) bool {
 	var tests []func(netip.Addr) bool
 	for _, k := range all {

@@ -126,7 +126,8 @@ func (s *CertificateScan) recheckFaults(ctx context.Context, plan *scanPlan, unt
 			if isInterrupted[key.listener] = mustRepeat; mustRepeat {
 				continue
 			}
-			// If none answers, the fault keeps the address from returning. A valid certificate must not be outweighed so.
+			// If none answers, the fault keeps the address from returning. That would be wrong if this machine has
+			// shown a valid certificate too.
 			if isAnswered || s.last.State == fsm.CertificateValid {
 				delete(s.faults, key)
 				continue

@@ -23,7 +23,8 @@ type Certificates struct {
 	NextExpiry time.Time
 	// Fault is not nil if a certificate has expired, or will expire soon.
 	Fault error
-	// Recheck reports whether the Fault may be unchanged, with a single connection. It is nil if no connection can tell.
+	// Recheck reports whether the Fault may be unchanged, with a single connection. It is nil if no
+	// connection can tell.
 	Recheck func(context.Context) bool
 
 	// IsUnfinished says that the scan has not reached all names, so that a nil Fault proves nothing.

@@ -30,7 +30,10 @@ const (
 var layer2Sizes = []struct {
 	addresses int
 	goal      time.Duration
-}{{1, 100 * time.Millisecond}, {10, 100 * time.Millisecond}, {100, 300 * time.Millisecond}, {256, 750 * time.Millisecond}}
+}{
+	{1, 100 * time.Millisecond}, {10, 100 * time.Millisecond},
+	{100, 300 * time.Millisecond}, {256, 750 * time.Millisecond},
+}
 
 // layer2Figures are the results for one number of addresses. Each move lasts until the last address is announced.
 type layer2Figures struct {
@@ -172,5 +175,6 @@ func listenForARP() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return os.NewFile(uintptr(fd), "packet socket"), unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 16<<20)
+	err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 16<<20)
+	return os.NewFile(uintptr(fd), "packet socket"), err
 }
