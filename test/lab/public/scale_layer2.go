@@ -31,8 +31,10 @@ var layer2Sizes = []struct {
 	addresses int
 	goal      time.Duration
 }{
-	{1, 100 * time.Millisecond}, {10, 100 * time.Millisecond},
-	{100, 300 * time.Millisecond}, {256, 750 * time.Millisecond},
+	{1, 100 * time.Millisecond},
+	{10, 100 * time.Millisecond},
+	{100, 300 * time.Millisecond},
+	{256, 750 * time.Millisecond},
 }
 
 // layer2Figures are the results for one number of addresses. Each move lasts until the last address is announced.
