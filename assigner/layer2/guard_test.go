@@ -172,8 +172,11 @@ func TestGuardIsQuiet(t *testing.T) {
 	}
 	for _, ip := range ips {
 		isAnnouncement := func(frame []byte) bool { named, _, _ := parseAnswer(frame); return named == ip }
-		if !s.lb1.has(t, ip) || slices.ContainsFunc(frames, isAnnouncement) {
-			t.Errorf("%s is gone, or is announced", ip)
+		if !s.lb1.has(t, ip) {
+			t.Errorf("%s is gone", ip)
+		}
+		if slices.ContainsFunc(frames, isAnnouncement) {
+			t.Errorf("%s is announced", ip)
 		}
 	}
 }
