@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 
 	"github.com/buoy-lb/buoy/internal/clock"
 )
@@ -83,13 +82,8 @@ func (l *link) placeAddress(index int, ip netip.Addr, wanted placement) (placeme
 
 // hasLostAddress reports whether ip is certainly not on the interface with this index.
 func (l *link) hasLostAddress(index int, ip netip.Addr) bool {
-	// A route is much cheaper to look up than the list of all addresses, of which there may be thousands. The first
-	// lookup names the interface, which selects the table of its VRF. Only the second works if the interface is down.
-	for _, via := range []int{index, 0} {
-		routes, _ := l.nl.RouteGetWithOptions(ip.AsSlice(), &netlink.RouteGetOptions{OifIndex: via, FIBMatch: true})
-		if len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL && routes[0].LinkIndex == index {
-			return false
-		}
+	if l.temporary.HasLocalRoute(index, ip) {
+		return false
 	}
 	// The list of listRecent may be older than the flush. This one is from after the first route was missed.
 	list := l.afterMissedRoute.get(l.maxLookAge(), func() *listing {

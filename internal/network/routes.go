@@ -85,13 +85,11 @@ func parseRoute(answer []byte) (route Route, link uint32) {
 	if len(answer) < unix.SizeofRtMsg {
 		return Route{}, 0
 	}
-	if nl.DeserializeRtMsg(answer).Type == unix.RTN_LOCAL {
-		return Route{Local: true}, 0
-	}
+	route.Local = nl.DeserializeRtMsg(answer).Type == unix.RTN_LOCAL
 	attributes, _ := nl.ParseRouteAttr(answer[unix.SizeofRtMsg:]) // Attributes that cannot be parsed count as missing.
 	for _, a := range attributes {
 		switch {
-		case a.Attr.Type == unix.RTA_PREFSRC:
+		case a.Attr.Type == unix.RTA_PREFSRC && !route.Local:
 			route.Source, _ = netip.AddrFromSlice(a.Value)
 		case a.Attr.Type == unix.RTA_OIF && len(a.Value) == 4:
 			link = binary.NativeEndian.Uint32(a.Value)
