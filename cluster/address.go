@@ -55,6 +55,11 @@ type address struct {
 // isConfirmed reports whether the address is where it belongs.
 func (a *address) isConfirmed() bool { return a.target != "" && a.member == a.target }
 
+// isAtRest reports whether the address is where it belongs, and nothing is due but routine verifications.
+func (a *address) isAtRest() bool {
+	return a.isConfirmed() && !a.mustVerify && a.reclaimCause == "" && a.failures == 0
+}
+
 // unansweredOrder returns the open order for the address. The cloud has not accepted it, but may have carried it out
 // without an answer. An order that was given up still counts for lateOrderWindow,
 // as long as the address belongs at its holder.

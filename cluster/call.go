@@ -16,6 +16,7 @@ type claimerCall struct {
 	ctx    context.Context // ends with that term at the latest
 	cancel context.CancelFunc
 
+	beganAtRest          bool // addr.isAtRest was true when the call began
 	beganAfterLostProbes bool // addr.mustVerify was set when the call began
 	sent                 bool // the request for the move may have left this machine; only the loop uses this field
 }
@@ -26,16 +27,22 @@ func (l *loop) beginCall(ip netip.Addr, to string) *claimerCall {
 	addr := l.lead.addresses[ip]
 	ctx, cancel := context.WithCancel(l.lead.ctx)
 	addr.call = &claimerCall{
-		ip: ip, addr: addr, to: to, lead: l.lead, ctx: ctx, cancel: cancel, beganAfterLostProbes: addr.mustVerify,
+		ip: ip, addr: addr, to: to, lead: l.lead, ctx: ctx, cancel: cancel,
+		beganAtRest: addr.isAtRest(), beganAfterLostProbes: addr.mustVerify,
 	}
 	return addr.call
 }
 
 // endCall tells the loop that call has ended. The loop then runs handleResult, unless the call's term has ended too.
-func (n *Node) endCall(call *claimerCall, handleResult func()) {
+// isUnchanged says that the call has found the address where it was last seen.
+func (n *Node) endCall(call *claimerCall, isUnchanged bool, handleResult func()) {
 	wasCancelled := call.ctx.Err() != nil
+	isRoutine := call.beganAtRest && isUnchanged && !wasCancelled
 	call.cancel()
-	n.postToLoop(func(l *loop) {
+	finish := func(l *loop) {
+		if isRoutine && !call.addr.isAtRest() {
+			l.wakeUp() // Something has happened since the call began, and a move may be waiting for its end.
+		}
 		call.addr.call = nil
 		call.addr.pollsFail = false
 		if l.lead != call.lead {
@@ -48,5 +55,10 @@ func (n *Node) endCall(call *claimerCall, handleResult func()) {
 			call.addr.mustVerify = false
 		}
 		handleResult()
-	})
+	}
+	if isRoutine {
+		n.postRoutineToLoop(finish)
+	} else {
+		n.postToLoop(finish)
+	}
 }

@@ -50,7 +50,8 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 	l.wg.Go(func() {
 		outcome, err := l.cfg.Claimer.Ensure(call.ctx, request)
 		completedOrder := fence.finish()
-		l.endCall(call, func() { l.handleClaimResult(addr, completedOrder, outcome, isStillHere, err) })
+		isUnchanged := err == nil && !outcome.Moved && outcome.Writes == 0
+		l.endCall(call, isUnchanged, func() { l.handleClaimResult(addr, completedOrder, outcome, isStillHere, err) })
 	})
 }
 

@@ -27,6 +27,7 @@ func (l *loop) verifyAddress(place placement.Placement, state fsm.State, now tim
 
 	verifier := l.lead.verifier
 	mayMove := !addr.isConfirmed() || addr.mustVerify
+	lastSeen := assigner.Holding{Instance: addr.instance}
 	call := l.beginCall(place.IP, "")
 	l.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(call.ctx, cloudReadTimeout)
@@ -35,7 +36,7 @@ func (l *loop) verifyAddress(place placement.Placement, state fsm.State, now tim
 			ctx = assigner.WithUrgency(ctx)
 		}
 		holding, err := l.readHolder(ctx, place.IP, verifier)
-		l.endCall(call, func() {
+		l.endCall(call, err == nil && holding == lastSeen, func() {
 			if holding.HeldByKeepalived {
 				addr.reclaimCause = reclaimFromKeepalived
 			}
@@ -118,11 +119,12 @@ var verifyDelaysAfterMove = []time.Duration{
 	2 * time.Second, 3 * time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second,
 }
 
-// chooseVerifyDelay returns a random delay within a fifth of interval. The delay ends with a tick if that range has
-// one, so that the verifications of many addresses share a step.
+// chooseVerifyDelay returns a random delay within a fifth of interval. The delay ends with the step that follows a
+// tick if that range has one, so that the verifications of many addresses need no step of their own.
 func chooseVerifyDelay(interval time.Duration) time.Duration {
 	shortest, longest := interval-interval/5, interval+interval/5
-	firstTick := shortest + (clock.UntilNext(tickInterval)-shortest%tickInterval+tickInterval)%tickInterval
+	untilStep := clock.UntilNext(tickInterval) + routineDelay
+	firstTick := shortest + (untilStep-shortest%tickInterval+tickInterval)%tickInterval
 	if firstTick > longest {
 		return shortest + rand.N(longest-shortest+1)
 	}

@@ -14,7 +14,7 @@ func TestVerificationsEndWithATickInTheirRange(t *testing.T) {
 			time.Sleep(37 * time.Millisecond)
 			delay := chooseVerifyDelay(interval)
 			seen[delay.Truncate(tickInterval)] = true
-			if end := time.Now().Add(delay); delay < 24*time.Second || delay > 36*time.Second || end.Nanosecond() != 0 {
+			if end := time.Now().Add(delay); delay < 24*time.Second || delay > 36*time.Second || end.Nanosecond() != int(routineDelay) {
 				t.Fatalf("%v, until %v", delay, end)
 			}
 		}
