@@ -82,7 +82,7 @@ func (l *link) placeAddress(index int, ip netip.Addr, wanted placement) (placeme
 
 // hasLostAddress reports whether ip is certainly not on the interface with this index.
 func (l *link) hasLostAddress(index int, ip netip.Addr) bool {
-	if l.temporary.HasLocalRoute(index, ip) {
+	if l.temporary.IsOn(index, ip) {
 		return false
 	}
 	// The list of listRecent may be older than the flush. This one is from after the first route was missed.

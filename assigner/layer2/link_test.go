@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -97,5 +98,32 @@ func TestRenewalsListNoAddresses(t *testing.T) {
 	lb1.awaitRenewals(t, ip4, 2, 0)
 	if lists := p.link.listed.begun.Load() - before; lists > 0 {
 		t.Errorf("the addresses were listed %d times", lists)
+	}
+}
+
+// TestRemovalIsNoticed: a renewal trusts its last look until the kernel sends notice of a removal. The socket has no
+// room for the notices of many other addresses.
+func TestRemovalIsNoticed(t *testing.T) {
+	testutil.Slow(t)
+	for _, others := range []int{0, 1000} {
+		t.Run(strconv.Itoa(others), func(t *testing.T) {
+			families(t, func(t *testing.T, ip netip.Addr) {
+				lb1 := newSegment(t, "lb1")[0]
+				index, temporary := lb1.link(t).Attrs().Index, newProvider(t, Options{}).link.temporary
+				must(t, temporary.Put(index, ip, time.Hour))
+				testutil.Eventually(t, "it is found", func() bool { return temporary.IsOn(index, ip) })
+				if temporary.IsOn(loopbackIndex, ip) {
+					t.Error("it is found on lo too")
+				}
+				for range others {
+					must(t, temporary.Put(index, ip4.Next(), time.Hour))
+					lb1.del(t, ip4.Next())
+				}
+				lb1.del(t, ip)
+				if temporary.IsOn(index, ip) {
+					t.Error("it is found after its removal")
+				}
+			})
+		})
 	}
 }

@@ -2,6 +2,7 @@ package network
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"syscall"
 
@@ -44,6 +45,15 @@ func (c *netlinkConn) sendRequest(kind, flags uint16, payload []byte, use func(a
 	err := c.send(kind, flags, payload)
 	for done := false; err == nil && !done; {
 		done, err = c.receiveAnswers(use, flags&unix.NLM_F_DUMP != 0)
+	}
+	return err
+}
+
+// sendChange sends a request that the kernel answers only if it fails.
+func (c *netlinkConn) sendChange(kind, flags uint16, payload []byte) error {
+	err := c.sendRequest(kind, flags, payload, func([]byte) {})
+	if errors.Is(err, unix.EAGAIN) { // There is no answer to read.
+		return nil
 	}
 	return err
 }
@@ -101,4 +111,19 @@ func (c *netlinkConn) receiveAnswers(use func(answer []byte), list bool) (done b
 		}
 	}
 	return done, err
+}
+
+// discardNotices reads all notices that wait at a socket that has joined a group. It reports whether there was one, or
+// whether one may have been lost. It does not wait.
+func (c *netlinkConn) discardNotices() (hadNotice bool) {
+	for {
+		_, _, err := unix.Recvfrom(c.fd, c.buffer[:], unix.MSG_DONTWAIT)
+		if errors.Is(err, unix.EAGAIN) {
+			return hadNotice
+		}
+		if err != nil && !errors.Is(err, unix.ENOBUFS) { // After ENOBUFS, the notices that had room follow.
+			return true
+		}
+		hadNotice = true
+	}
 }

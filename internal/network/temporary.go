@@ -1,6 +1,9 @@
 package network
 
 import (
+	"encoding/binary"
+	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
@@ -11,11 +14,14 @@ import (
 )
 
 // TemporaryAddresses adds addresses that expire by themselves, and tells whether they are still there. Its users renew
-// hundreds of addresses several times a second, which costs twice as much with vishvananda/netlink. It is safe for
+// hundreds of addresses several times a second, which costs much more with vishvananda/netlink. It is safe for
 // concurrent use.
 type TemporaryAddresses struct {
-	mu   sync.Mutex
-	conn *netlinkConn
+	mu       sync.Mutex
+	conn     *netlinkConn
+	removals *netlinkConn // receives a notice whenever any address of this machine is removed
+	// foundOn has the interface's index for each address that has been found since the last notice.
+	foundOn map[netip.Addr]int
 }
 
 // OpenTemporaryAddresses returns a TemporaryAddresses, which the caller must close.
@@ -24,11 +30,47 @@ func OpenTemporaryAddresses() (*TemporaryAddresses, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &TemporaryAddresses{conn: conn}, nil
+	removals, err := subscribeToRemovals()
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return &TemporaryAddresses{conn: conn, removals: removals, foundOn: map[netip.Addr]int{}}, nil
+}
+
+// subscribeToRemovals returns a socket that receives a notice for each address that is removed. The kernel announces
+// each renewal too, so a filter drops all other notices.
+func subscribeToRemovals() (*netlinkConn, error) {
+	conn, err := openNetlink(unix.NETLINK_ROUTE)
+	if err != nil {
+		return nil, err
+	}
+	// A filter reads numbers in network byte order.
+	removal := binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, unix.RTM_DELADDR))
+	program := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: 4}, // the message's type
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: uint32(removal), Jf: 1},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.NLMSG_HDRLEN},
+		{Code: unix.BPF_RET | unix.BPF_K, K: 0},
+	}
+	filter := unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]}
+	groups := unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV6_IFADDR}
+	err = errors.Join(
+		unix.SetsockoptSockFprog(conn.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &filter),
+		unix.Bind(conn.fd, &groups),
+	)
+	if err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("ask the kernel for notices of removed addresses: %w", err)
+	}
+	return conn, nil
 }
 
 // Close ends the connection to the kernel. The addresses stay until they expire.
-func (t *TemporaryAddresses) Close() { t.conn.Close() }
+func (t *TemporaryAddresses) Close() {
+	t.conn.Close()
+	t.removals.Close()
+}
 
 // Put adds ip to the interface with this index, or renews it there. The kernel removes it after lifetime, which counts
 // in whole seconds. Put needs CAP_NET_ADMIN.
@@ -56,12 +98,28 @@ func (t *TemporaryAddresses) Put(index int, ip netip.Addr, lifetime time.Duratio
 		nl.NewRtAttr(unix.IFA_FLAGS, nl.Uint32Attr(flags)).Serialize(),
 		nl.NewRtAttr(unix.IFA_CACHEINFO, times.Serialize()).Serialize(),
 	)
-	return t.sendRequest(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_REPLACE|unix.NLM_F_ACK, payload, func([]byte) {})
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.conn.sendChange(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, payload)
 }
 
-// HasLocalRoute reports whether the kernel has a route that says that ip is on the interface with this index. That is
-// much cheaper to look up than the list of all addresses, of which there may be thousands.
-func (t *TemporaryAddresses) HasLocalRoute(index int, ip netip.Addr) bool {
+// IsOn reports whether ip is known to be on the interface with this index. If it returns false, only the list of all
+// addresses can tell. It asks the kernel again only after an address of this machine has been removed.
+func (t *TemporaryAddresses) IsOn(index int, ip netip.Addr) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.removals.discardNotices() {
+		clear(t.foundOn)
+	}
+	if t.foundOn[ip] != index && t.hasLocalRoute(index, ip) {
+		t.foundOn[ip] = index
+	}
+	return t.foundOn[ip] == index
+}
+
+// hasLocalRoute reports whether the kernel has a route that says that ip is on the interface with this index. That is
+// much cheaper to look up than the list of all addresses, of which there may be thousands. The caller holds t.mu.
+func (t *TemporaryAddresses) hasLocalRoute(index int, ip netip.Addr) bool {
 	header := nl.RtMsg{RtMsg: unix.RtMsg{
 		Family: uint8(familyOf(ip)), Dst_len: uint8(ip.BitLen()), Flags: unix.RTM_F_FIB_MATCH,
 	}}
@@ -74,16 +132,10 @@ func (t *TemporaryAddresses) HasLocalRoute(index int, ip netip.Addr) bool {
 		)
 		var route Route
 		var link uint32
-		err := t.sendRequest(unix.RTM_GETROUTE, 0, payload, func(answer []byte) { route, link = parseRoute(answer) })
+		err := t.conn.sendRequest(unix.RTM_GETROUTE, 0, payload, func(answer []byte) { route, link = parseRoute(answer) })
 		if err == nil && route.Local && int(link) == index {
 			return true
 		}
 	}
 	return false
-}
-
-func (t *TemporaryAddresses) sendRequest(kind, flags uint16, payload []byte, use func(answer []byte)) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.conn.sendRequest(kind, flags, payload, use)
 }
