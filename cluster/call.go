@@ -46,8 +46,10 @@ func (n *Node) endCall(call *claimerCall, isUnchanged bool, handleResult func())
 		call.addr.call = nil
 		call.addr.pollsFail = false
 		if l.lead != call.lead {
-			// With Config.Local, the call may have put the address on this machine after endTerm has removed it.
-			l.keepOrRelease(call.lead.term, call.ip)
+			// With Config.Local, a claim may have put the address on this machine after endTerm has removed it.
+			if call.to != "" {
+				l.keepOrRelease(call.lead.term, call.ip)
+			}
 			return
 		}
 		if call.beganAfterLostProbes && !wasCancelled {
