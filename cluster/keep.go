@@ -28,6 +28,9 @@ type Guard interface {
 const (
 	// releaseTimeout bounds the removal of the addresses from this machine.
 	releaseTimeout = 2 * time.Second
+	// releaseHeadStart is how long the loop leaves the processor to that removal at the end of a term. Beside the steps,
+	// it would still be removing hundreds of addresses when the next leader adds them.
+	releaseHeadStart = 100 * time.Millisecond
 	// routerInterval is the time between two tests whether this node could keep the addresses, and routerTimeout bounds one test.
 	routerInterval = 30 * time.Second
 	routerTimeout  = 5 * time.Second
@@ -44,18 +47,22 @@ type keepingState struct {
 func (n *Node) isKept(ip netip.Addr) bool { return n.cfg.Guard != nil && n.cfg.Guard.IsKept(ip) }
 
 // keepOrRelease keeps or releases those of ips that this machine has claimed in term, which has ended, or earlier. A
-// leader logs a move before it hands over to the target, so it keeps nothing then.
-func (l *loop) keepOrRelease(term uint64, ips ...netip.Addr) {
-	if l.cfg.Guard == nil {
-		l.wg.Go(func() { l.releaseAddresses(term, ips...) })
-		return
+// leader logs a move before it hands over to the target, so it keeps nothing then. The returned channel is closed when
+// the addresses that are not kept have been released.
+func (l *loop) keepOrRelease(term uint64, ips ...netip.Addr) <-chan struct{} {
+	if l.cfg.Guard != nil {
+		l.keeping.term = max(l.keeping.term, term)
+		ips = l.listMovedAddresses(l.replica.State(), ips)
 	}
-	l.keeping.term = max(l.keeping.term, term)
-	moved := l.listMovedAddresses(l.replica.State(), ips)
+	released := make(chan struct{})
 	l.wg.Go(func() {
-		l.releaseAddresses(term, moved...)
-		l.cfg.Guard.Keep(l.ctx, term)
+		l.releaseAddresses(term, ips...)
+		close(released)
+		if l.cfg.Guard != nil {
+			l.cfg.Guard.Keep(l.ctx, term)
+		}
 	})
+	return released
 }
 
 // releaseMovedAddresses releases each kept address for which the log now names another member.
