@@ -64,3 +64,37 @@ func TestRefusedAlertHoldsUpNoMove(t *testing.T) {
 		}
 	})
 }
+
+// limitedTarget accepts one message a second, and notes when it has got one that is not about a move.
+type limitedTarget struct{ acceptedAt, faultAt time.Time }
+
+func (*limitedTarget) displayName() string { return "limited" }
+
+func (l *limitedTarget) sendMessage(_ context.Context, m message) (string, error) {
+	if time.Since(l.acceptedAt) < time.Second {
+		return "", errors.New("429 Too Many Requests")
+	}
+	l.acceptedAt = time.Now()
+	if m.Kind != string(fsm.EventMoved) {
+		l.faultAt = l.acceptedAt
+	}
+	return "", nil
+}
+
+func TestFaultGoesFirstAtATargetWithARateLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const addresses = 256
+		target := new(limitedTarget)
+		d := newDestination(urlTarget{target: target}, hclog.NewNullLogger())
+		d.start(t.Context(), new(recentFacts))
+		enqueueMoves(d, addresses)
+		time.Sleep(20*time.Second + time.Millisecond)
+		queuedAt := time.Now()
+		d.enqueueMessage(message{Kind: string(fsm.EventUnreachable), At: queuedAt}, addresses)
+		time.Sleep(time.Hour)
+		d.stop()
+		if took := target.faultAt.Sub(queuedAt); took < 0 || took > 10*time.Second {
+			t.Errorf("the fault has arrived after %v", took)
+		}
+	})
+}
