@@ -126,9 +126,11 @@ func (s *CertificateScan) recheckFaults(ctx context.Context, plan *scanPlan, unt
 			if isInterrupted[key.listener] = mustRepeat; mustRepeat {
 				continue
 			}
-			// If none answers, the fault keeps the address from returning. That would be wrong if this machine has
-			// shown a valid certificate too.
-			if isAnswered || s.last.State == fsm.CertificateValid {
+			// If none answers, the fault keeps the address from returning. That would be wrong if HAProxy lists
+			// only valid certificates, or if this machine may have a valid one too.
+			isRenewed := len(plan.listed) > 0 && plan.lastExpired == nil
+			mayHaveValid := s.last.State == fsm.CertificateValid || s.last.State == fsm.CertificateUnchecked
+			if isAnswered || isRenewed || mayHaveValid {
 				delete(s.faults, key)
 				continue
 			}

@@ -109,10 +109,12 @@ func (p *scanPlan) queryHAProxies(ctx context.Context) {
 		if p.isListSlow {
 			continue
 		}
-		switch listed, err := healthcheck.Certificates(listing, check.HAProxy.Socket); {
+		listed, err := healthcheck.Certificates(listing, check.HAProxy.Socket)
+		isLate := listing.Err() != nil || isTimeout(err) // A dial may notice the deadline before the context does.
+		switch {
 		case err == nil:
 			maps.Copy(p.listed, listed)
-		case listing.Err() != nil && queryProcess(ctx, check.HAProxy.Socket) == process: // It does not hang.
+		case isLate && queryProcess(ctx, check.HAProxy.Socket) == process: // It does not hang.
 			p.isListSlow = true
 			clear(p.listed)
 		default:

@@ -236,7 +236,7 @@ func (s *CertificateScan) fetchPatiently(
 	return leaf, err
 }
 
-// isTimeout reports whether a handshake has ended because of its context or its deadline.
+// isTimeout reports whether a handshake or a query has ended because of its context or its deadline.
 func isTimeout(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) ||
 		errors.Is(err, os.ErrDeadlineExceeded)

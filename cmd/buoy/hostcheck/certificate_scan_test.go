@@ -380,3 +380,48 @@ func TestOnlyCertificateStaysExpiredAfterAMove(t *testing.T) {
 		}
 	})
 }
+
+// TestListShowsARenewalAfterAMove: no handshake can show it, because HAProxy binds only the floating IP.
+func TestListShowsARenewalAfterAMove(t *testing.T) {
+	runWithSites(t, 0, func(h *fakeHAProxy) {
+		inspect := func() Certificates {
+			end := h.ends[lastName]
+			leaf := &x509.Certificate{DNSNames: []string{lastName}, NotBefore: end.AddDate(0, 0, -90), NotAfter: end}
+			plan := &scanPlan{
+				config: h.config, endpoints: h.endpoints, fetch: h.fetch, processes: []int{h.process}, isComplete: true,
+				listed: map[string]*x509.Certificate{"z.pem": leaf},
+				sites:  []site{{name: lastName}}, // A health check names it.
+			}
+			plan.indexListed()
+			return h.scan.runPlan(h.Context(), plan, time.Second)
+		}
+		h.config.Ports = []uint16{443}
+		inspect()
+		h.moveAddress()
+		h.failWith(syscall.ECONNREFUSED)
+		if found := inspect(); found.Fault == nil {
+			h.Errorf("before the renewal: %+v", found)
+		}
+		h.install(lastName, 89)
+		if found := inspect(); found.Fault != nil || found.State != fsm.CertificateValid {
+			h.Errorf("after the renewal: %+v", found)
+		}
+	})
+}
+
+// TestMoveBeforeTheFirstValidCertificate: so far, the scan has reached only retired sites.
+func TestMoveBeforeTheFirstValidCertificate(t *testing.T) {
+	runWithSites(t, 30, func(h *fakeHAProxy) {
+		for i := range 12 {
+			h.install(fmt.Sprintf("a%02d.example.com", i), -40)
+		}
+		if found := h.inspect(); found.State != fsm.CertificateUnchecked {
+			h.Fatalf("at first: %+v", found)
+		}
+		h.moveAddress()
+		h.failWith(syscall.ECONNREFUSED)
+		if found := h.finish(); found.Fault != nil || found.State == fsm.CertificateDoubtful {
+			h.Errorf("after the move: %+v", found)
+		}
+	})
+}

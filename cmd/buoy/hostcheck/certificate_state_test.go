@@ -2,6 +2,7 @@ package hostcheck
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -139,5 +140,22 @@ func TestSlowListOfCertificates(t *testing.T) {
 	}
 	if got := scan.Inspect(t.Context(), c, nil, time.Hour); scan.isListSlow || got.Expired != 1 {
 		t.Errorf("in the next lap: %+v", got)
+	}
+}
+
+// TestSlowListIsNoHang: the time for the list may end in any part of a query.
+func TestSlowListIsNoHang(t *testing.T) {
+	dir := t.TempDir()
+	for i := range 200 {
+		write(t, filepath.Join(dir, fmt.Sprintf("s%d.example.com", i)), 60)
+	}
+	c := serve(t, dir, "operator", "ssl crt DIR")
+	defer func(former time.Duration) { listTimeout = former }(listTimeout)
+	for i := range 100 {
+		listTimeout = time.Millisecond + time.Duration(i)*23*time.Microsecond
+		plan := &scanPlan{config: c}
+		if plan.queryHAProxies(t.Context()); !plan.isComplete {
+			t.Fatalf("with %v for the list, HAProxy seems to hang", listTimeout)
+		}
 	}
 }
