@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"testing"
 	"testing/synctest"
+
+	"github.com/buoy-lb/buoy/fsm/placement"
 )
 
 // TestEndOfACall: hundreds of verifications must share a step, but no move may wait for routineDelay.
@@ -52,4 +54,24 @@ func TestEndOfACall(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestRoutineCallsShareTheStepOfAFault: a handover waits for the end of all verifications that are under way.
+func TestRoutineCallsShareTheStepOfAFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const addresses = 100
+		l := &loop{Node: &Node{routineCalls: make(chan func(*loop)), stopped: make(chan struct{})}}
+		defer close(l.stopped)
+		published := new(snapshot)
+		published.decision.Addresses = make([]placement.Address, addresses)
+		l.published.Store(published)
+		ended := 0
+		for range addresses - 1 {
+			go l.postRoutineToLoop(func(*loop) { ended++ })
+		}
+		synctest.Wait()
+		if hasNews := l.collectNews(); hasNews || ended != addresses-1 {
+			t.Errorf("%d calls have run before the step, and there is news: %v", ended, hasNews)
+		}
+	})
 }
