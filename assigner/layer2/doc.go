@@ -31,6 +31,7 @@
 //
 // Linux cannot renew an address without also adding it, so a flush goes unnoticed if it falls into the microseconds
 // between a renewal's check and its write. With 100 addresses on a busy machine, that is about one flush in a hundred.
+// Likewise, a process that freezes between a renewal's check of its age and its write adds that one address for a moment.
 //
 // With keep_without_majority, a former leader does not release its addresses, but hands them to the guard.
 // The keeper then renews them without announcements. The guard listens and probes, and removes an address
@@ -42,6 +43,8 @@
 // With many addresses, a look at the interface, at its addresses or at keepalived serves all of them for up to 25 ms
 // (recent.go), and their probes share a socket (answers.go). Each renewal of an IPv6 address makes Linux go through all
 // multicast groups of the interface, of which each address has one. That cost grows with the square of the addresses.
+// A renewal looks whether its address is still there only if the kernel has announced a removal since the last look
+// (network.TemporaryAddresses).
 //
 // The right to write is checked right before the address is added, and again right after. If it has
 // ended in between, the address is removed before it has been announced.

@@ -85,14 +85,31 @@ func (l *link) hasLostAddress(index int, ip netip.Addr) bool {
 	if l.temporary.IsOn(index, ip) {
 		return false
 	}
-	// The list of listRecent may be older than the flush. This one is from after the first route was missed.
-	list := l.afterMissedRoute.get(l.maxLookAge(), func() *listing {
-		if list, err := l.listUnless(func() bool { return false }); err == nil {
-			return &list
-		}
-		return nil
-	})
-	return list != nil && findEntry(list.byIP[ip], index, ip) == nil
+	// The list of listRecent may be older than the flush. So the addresses whose routes are missing share another list.
+	// If that has ip, it counts only while nothing further has been removed, because the flush may still be going on.
+	list := l.afterMissedRoute.get(l.maxLookAge(), l.listWithVersion)
+	if !list.lacks(index, ip) && list.removalVersion != l.temporary.RemovalVersion() {
+		list = l.afterMissedRoute.get(0, l.listWithVersion)
+	}
+	return list.lacks(index, ip)
+}
+
+// versionedListing is a listing, and how far the removals of addresses had got before it was begun.
+type versionedListing struct {
+	listing
+	err            error
+	removalVersion uint64
+}
+
+func (l *link) listWithVersion() (list versionedListing) {
+	list.removalVersion = l.temporary.RemovalVersion()
+	list.listing, list.err = l.listUnless(func() bool { return false })
+	return list
+}
+
+// lacks reports whether the list shows that ip is not on the interface with this index.
+func (v versionedListing) lacks(index int, ip netip.Addr) bool {
+	return v.err == nil && findEntry(v.byIP[ip], index, ip) == nil
 }
 
 // findEntry returns an entry of list for ip on the interface with this index, or nil. It prefers a foreign one.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 	"sync"
@@ -22,6 +23,7 @@ type TemporaryAddresses struct {
 	removals *netlinkConn // receives a notice whenever any address of this machine is removed
 	// foundOn has the interface's index for each address that has been found since the last notice.
 	foundOn map[netip.Addr]int
+	version uint64 // see RemovalVersion
 }
 
 // OpenTemporaryAddresses returns a TemporaryAddresses, which the caller must close.
@@ -50,13 +52,17 @@ func subscribeToRemovals() (*netlinkConn, error) {
 	program := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: 4}, // the message's type
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: uint32(removal), Jf: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.NLMSG_HDRLEN},
-		{Code: unix.BPF_RET | unix.BPF_K, K: 0},
+		// Accept the whole message: the kernel would cut it for the other programs that listen too.
+		{Code: unix.BPF_RET | unix.BPF_K, K: math.MaxUint32},
+		{Code: unix.BPF_RET | unix.BPF_K, K: 0}, // drop it
 	}
 	filter := unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]}
 	groups := unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV6_IFADDR}
 	err = errors.Join(
 		unix.SetsockoptSockFprog(conn.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &filter),
+		// While a buffer is over half full, each removal on this machine yields the processor. That ends when the buffer
+		// overflows, which the smallest does at once. An overflow says as much as a notice.
+		unix.SetsockoptInt(conn.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, 0),
 		unix.Bind(conn.fd, &groups),
 	)
 	if err != nil {
@@ -108,13 +114,27 @@ func (t *TemporaryAddresses) Put(index int, ip netip.Addr, lifetime time.Duratio
 func (t *TemporaryAddresses) IsOn(index int, ip netip.Addr) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.removals.discardNotices() {
-		clear(t.foundOn)
-	}
+	t.noteRemovals()
 	if t.foundOn[ip] != index && t.hasLocalRoute(index, ip) {
 		t.foundOn[ip] = index
 	}
 	return t.foundOn[ip] == index
+}
+
+// RemovalVersion returns a number that has changed if any address of this machine has been removed since the last call.
+func (t *TemporaryAddresses) RemovalVersion() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.noteRemovals()
+	return t.version
+}
+
+// noteRemovals reads the kernel's notices. The caller holds t.mu.
+func (t *TemporaryAddresses) noteRemovals() {
+	if t.removals.discardNotices() {
+		clear(t.foundOn)
+		t.version++
+	}
 }
 
 // hasLocalRoute reports whether the kernel has a route that says that ip is on the interface with this index. That is
