@@ -48,9 +48,8 @@ type destination struct {
 	waiting []message // messages of the same kind, code and subject keep their order
 	// closedUntil is when a closed mailbox may be tried again. Only a test is sent earlier.
 	closedUntil time.Time
-	// movesAhead is how many messages about moves may still go ahead of one that the target keeps refusing. Only
-	// sendQueued uses it.
-	movesAhead int
+	// isMoveNext lets one message about a move go ahead of another that the target keeps refusing. Only sendQueued uses it.
+	isMoveNext bool
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -104,7 +103,7 @@ func (d *destination) peekMessage() (m message, ok bool) {
 		return m, false
 	}
 	// The moves of many addresses must not hold up the news of a fault, unless the target keeps refusing that.
-	if len(d.waiting) > maxAlerts && d.movesAhead == 0 {
+	if len(d.waiting) > maxAlerts && !d.isMoveNext {
 		isNoMove := func(each message) bool { return each.Kind != string(fsm.EventMoved) }
 		return d.waiting[max(slices.IndexFunc(d.waiting, isNoMove), 0)], true
 	}
@@ -157,17 +156,14 @@ func (d *destination) sendQueued(ctx context.Context) {
 			d.log.Info("alert sent", "title", m.Title, "attempt", failures)
 			d.removeMessage(m)
 			failures = 0
-			d.movesAhead = max(d.movesAhead-1, 0)
+			d.isMoveNext = false
 		case ctx.Err() == nil:
 			d.log.Warn("cannot send an alert", "title", m.Title, "attempt", failures, "error", err)
 			if isClosedMailbox(err) { // The refusal is not about m, and has a delay of its own.
 				failures = 0
 				continue
 			}
-			d.movesAhead = 0
-			if failures > 1 && m.Kind != string(fsm.EventMoved) { // One failure may be due to the target's rate limit.
-				d.movesAhead = maxAlerts
-			}
+			d.isMoveNext = failures > 1 && m.Kind != string(fsm.EventMoved) // One failure may be due to a rate limit.
 			d.postponeMessage(m)
 			failures = d.waitBeforeRetry(ctx, failures)
 		}

@@ -65,6 +65,45 @@ func TestRefusedAlertHoldsUpNoMove(t *testing.T) {
 	})
 }
 
+// lateTarget is down until upAt, and counts the messages about moves that it gets before any other.
+type lateTarget struct {
+	upAt       time.Time
+	movesFirst int
+	hasFault   bool
+}
+
+func (*lateTarget) displayName() string { return "late" }
+
+func (l *lateTarget) sendMessage(_ context.Context, m message) (string, error) {
+	switch {
+	case time.Now().Before(l.upAt):
+		return "", errors.New("503 Service Unavailable")
+	case m.Kind != string(fsm.EventMoved):
+		l.hasFault = true
+	case !l.hasFault:
+		l.movesFirst++
+	}
+	return "", nil
+}
+
+func TestFaultGoesFirstWhenTheTargetIsBack(t *testing.T) {
+	for _, down := range []time.Duration{8 * time.Second, 20 * time.Second, time.Minute, 200 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			const addresses = 100
+			target := &lateTarget{upAt: time.Now().Add(down)}
+			d := newDestination(urlTarget{target: target}, hclog.NewNullLogger())
+			d.enqueueMessage(message{Kind: string(fsm.EventUnreachable), At: time.Now()}, addresses)
+			enqueueMoves(d, addresses)
+			d.start(t.Context(), new(recentFacts))
+			time.Sleep(time.Hour)
+			d.stop()
+			if !target.hasFault || target.movesFirst > 1 {
+				t.Errorf("down for %v: %+v", down, target)
+			}
+		})
+	}
+}
+
 // limitedTarget accepts one message a second, and notes when it has got one that is not about a move.
 type limitedTarget struct{ acceptedAt, faultAt time.Time }
 
