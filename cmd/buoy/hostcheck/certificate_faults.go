@@ -127,10 +127,12 @@ func (s *CertificateScan) recheckFaults(ctx context.Context, plan *scanPlan, unt
 				continue
 			}
 			// If none answers, the fault keeps the address from returning. That would be wrong if HAProxy lists
-			// only valid certificates, or if this machine may have a valid one too.
+			// only valid certificates, if this machine has shown a valid one too, or if the scan has only got as far as
+			// retired sites.
 			isRenewed := len(plan.listed) > 0 && plan.lastExpired == nil
-			mayHaveValid := s.last.State == fsm.CertificateValid || s.last.State == fsm.CertificateUnchecked
-			if isAnswered || isRenewed || mayHaveValid {
+			isHarmless := s.last.State == fsm.CertificateValid ||
+				(s.last.State == fsm.CertificateUnchecked && fault.isRetired())
+			if isAnswered || isRenewed || isHarmless {
 				delete(s.faults, key)
 				continue
 			}

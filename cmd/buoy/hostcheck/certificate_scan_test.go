@@ -425,3 +425,18 @@ func TestMoveBeforeTheFirstValidCertificate(t *testing.T) {
 		}
 	})
 }
+
+// TestMoveInTheFirstLapKeepsAFreshExpiry: all certificates have expired, so the address must not return.
+func TestMoveInTheFirstLapKeepsAFreshExpiry(t *testing.T) {
+	runWithSites(t, 30, func(h *fakeHAProxy) {
+		for name := range h.ends {
+			h.install(name, -1)
+		}
+		h.inspect()
+		h.moveAddress()
+		h.failWith(syscall.ECONNREFUSED)
+		if found := h.finish(); found.Fault == nil || found.State != fsm.CertificateDoubtful {
+			h.Errorf("after the move: %+v", found)
+		}
+	})
+}
