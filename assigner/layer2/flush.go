@@ -87,8 +87,9 @@ func (l *link) hasLostAddress(index int, ip netip.Addr) bool {
 	}
 	// The list of listRecent may be older than the flush. So the addresses whose routes are missing share another list.
 	// If that has ip, it counts only while nothing further has been removed, because the flush may still be going on.
+	// A list that has failed is shared anyway: if each keeper tried again, the addresses would expire.
 	list := l.afterMissedRoute.get(l.maxLookAge(), l.listWithVersion)
-	if !list.lacks(index, ip) && list.removalVersion != l.temporary.RemovalVersion() {
+	if list.err == nil && !list.lacks(index, ip) && list.removalVersion != l.temporary.RemovalVersion() {
 		list = l.afterMissedRoute.get(0, l.listWithVersion)
 	}
 	return list.lacks(index, ip)

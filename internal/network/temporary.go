@@ -60,8 +60,8 @@ func subscribeToRemovals() (*netlinkConn, error) {
 	groups := unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV6_IFADDR}
 	err = errors.Join(
 		unix.SetsockoptSockFprog(conn.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &filter),
-		// While a buffer is over half full, each removal on this machine yields the processor. That ends when the buffer
-		// overflows, which the smallest does at once. An overflow says as much as a notice.
+		// While a buffer is over half full, each removal on this machine yields the processor. That ends when the
+		// buffer overflows, which the smallest does after a few notices. An overflow says as much as a notice.
 		unix.SetsockoptInt(conn.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, 0),
 		unix.Bind(conn.fd, &groups),
 	)
