@@ -158,14 +158,26 @@ func (s *largeScene) wantFailover(from, to *machine) {
 // wantNoLapse rests for duration. No address may leave the holder meanwhile.
 func (s *largeScene) wantNoLapse(holder *machine, duration time.Duration) {
 	s.t.Helper()
-	const usage = "systemctl show buoy --property CPUUsageNSec"
-	before := holder.run(usage)
-	s.watch(func() { time.Sleep(duration) })
-	s.t.Logf("the holder's daemon before %v at rest, and after:\n%s%s", duration, before, holder.run(usage))
+	s.watch(func() { s.logCost(holder, duration, "while the test hears of each renewal") })
+	s.t.Logf("%d addresses have lapsed in %v", len(s.removedAt), duration)
 	if len(s.removedAt) > 0 && !hostHasStalled.Load() {
-		s.t.Errorf("%d addresses have lapsed", len(s.removedAt))
+		s.t.Error("want none")
 	}
+	s.logCost(holder, time.Minute, "while nobody listens")
 	s.awaitAllServedBy(holder)
+}
+
+// logCost rests for duration, and logs how much of a core the daemon of holder has taken.
+func (s *largeScene) logCost(holder *machine, duration time.Duration, when string) {
+	s.t.Helper()
+	readUsage := func() time.Duration {
+		usage, err := time.ParseDuration(strings.TrimSpace(holder.run("systemctl show buoy -P CPUUsageNSec")) + "ns")
+		holder.must(err)
+		return usage
+	}
+	before := readUsage()
+	time.Sleep(duration)
+	s.t.Logf("at rest, the holder takes %.1f %% of a core %s", 100*float64(readUsage()-before)/float64(duration), when)
 }
 
 func TestHistoryManyAddresses(t *testing.T) {
