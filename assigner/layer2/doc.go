@@ -31,7 +31,8 @@
 //
 // Linux cannot renew an address without also adding it, so a flush goes unnoticed if it falls into the microseconds
 // between a renewal's check and its write. With 100 addresses on a busy machine, that is about one flush in a hundred.
-// Likewise, a process that freezes between a renewal's check of its age and its write adds that one address for a moment.
+// Likewise, a process that freezes between a renewal's check of its age and its write adds that one address for a
+// moment.
 //
 // With keep_without_majority, a former leader does not release its addresses, but hands them to the guard.
 // The keeper then renews them without announcements. The guard listens and probes, and removes an address

@@ -12,7 +12,8 @@ import (
 // noSocket is the fd of a netlinkConn that opens a new socket for its next request. A failed socket(2) returns it too.
 const noSocket = -1
 
-// netlinkConn is a raw netlink socket for requests to the kernel. The daemon sends some each second, and the bridge up to 50.
+// netlinkConn is a raw netlink socket for requests to the kernel. The daemon sends some each second, and five more for
+// each address that it renews. The bridge sends up to 50.
 //
 // vishvananda/netlink would raise the cost at rest, as BenchmarkAgainstLibrary shows. A route takes it five times as long.
 // It lists sockets without a filter and to the end, so each query grows with the number of clients. Its bare socket costs a

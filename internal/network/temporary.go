@@ -152,7 +152,8 @@ func (t *TemporaryAddresses) hasLocalRoute(index int, ip netip.Addr) bool {
 		)
 		var route Route
 		var link uint32
-		err := t.conn.sendRequest(unix.RTM_GETROUTE, 0, payload, func(answer []byte) { route, link = parseRoute(answer) })
+		parse := func(answer []byte) { route, link = parseRoute(answer) }
+		err := t.conn.sendRequest(unix.RTM_GETROUTE, 0, payload, parse)
 		if err == nil && route.Local && int(link) == index {
 			return true
 		}

@@ -48,7 +48,8 @@ type destination struct {
 	waiting []message // messages of the same kind, code and subject keep their order
 	// closedUntil is when a closed mailbox may be tried again. Only a test is sent earlier.
 	closedUntil time.Time
-	// isMoveNext lets one message about a move go ahead of another that the target keeps refusing. Only sendQueued uses it.
+	// isMoveNext lets one message about a move go ahead of another that the target keeps refusing. Only sendQueued
+	// uses it.
 	isMoveNext bool
 
 	cancel  context.CancelFunc
