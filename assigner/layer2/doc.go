@@ -44,7 +44,7 @@
 // With many addresses, a look at the interface, at its addresses or at keepalived serves all of them for up to 25 ms
 // (recent.go), and their probes share a socket (answers.go). Each renewal of an IPv6 address makes Linux go through all
 // multicast groups of the interface, of which each address has one. That cost grows with the square of the addresses.
-// A renewal looks whether its address is still there only if the kernel has announced a removal since the last look
+// A renewal looks whether its address is still there only if the kernel has reported a removal since the last look
 // (network.TemporaryAddresses).
 //
 // The right to write is checked right before the address is added, and again right after. If it has

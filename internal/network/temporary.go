@@ -40,8 +40,8 @@ func OpenTemporaryAddresses() (*TemporaryAddresses, error) {
 	return &TemporaryAddresses{conn: conn, removals: removals, foundOn: map[netip.Addr]int{}}, nil
 }
 
-// subscribeToRemovals returns a socket that receives a notice for each address that is removed. The kernel announces
-// each renewal too, so a filter drops all other notices.
+// subscribeToRemovals returns a socket that receives a notice for each address that is removed. The kernel sends one
+// for each renewal too, so a filter drops all other notices.
 func subscribeToRemovals() (*netlinkConn, error) {
 	conn, err := openNetlink(unix.NETLINK_ROUTE)
 	if err != nil {
