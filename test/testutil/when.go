@@ -47,6 +47,9 @@ func SlowWithRace(t testing.TB) {
 	}
 }
 
+// HasRaceDetector reports whether the test runs with the race detector.
+func HasRaceDetector() bool { return flagsOfTest().race }
+
 // Runs reports whether the tests of suite run. It is for a test that tries more inputs outside the quick suite.
 func Runs(suite Suite) bool {
 	return slices.Index(suites, Suite(os.Getenv("BUOY_TESTS"))) >= slices.Index(suites, suite)

@@ -143,7 +143,9 @@ func TestCacheNeedsLittleMemory(t *testing.T) {
 			shape.Name, first>>10, again>>10, (live-empty)>>10)
 		t.Log(figures)
 		// The text is read three times: for the parser, for the bridge, and for the missing monitor-uri.
-		if first > 7*size || again > size/4 || live-empty > size/4 {
+		// The race detector adds allocations of its own, more than the whole budget for a file with many frontends.
+		isWasteful := first > 7*size && !testutil.HasRaceDetector()
+		if isWasteful || again > size/4 || live-empty > size/4 {
 			t.Errorf("too much for %d kB of %s", size>>10, figures)
 		}
 	}
