@@ -170,8 +170,8 @@ func TestSame(t *testing.T) {
 // TestE2EConsole types the console blocks of every page and compares.
 func TestE2EConsole(t *testing.T) {
 	testutil.Slow(t)
-	// With the race detector, the daemons of all pages overload a slow machine, until a handshake outlasts a join's timeout.
-	// The stories in package test run the same commands with it.
+	// With the race detector, the daemons of all pages overload a slow machine, and a handshake outlasts the timeout of
+	// a join. The stories in package test look for races in the daemon.
 	binary := testutil.Buoy(t)
 	for _, path := range pages(t) {
 		page := read(t, path)
