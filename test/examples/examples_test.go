@@ -215,7 +215,7 @@ func TestMembersOfThePairBelongTogether(t *testing.T) {
 // file that an example reads, the documentation has it installed so.
 func TestSecretsAreInstalledForTheDaemon(t *testing.T) {
 	var typed string
-	for _, doc := range []string{"README.md", "docs/clouds.md", "docs/hooks.md", "docs/by-hand.md"} {
+	for _, doc := range []string{"README.md", "docs/clouds.md", "docs/alerts.md", "docs/by-hand.md"} {
 		text, err := os.ReadFile(filepath.Join(root, doc))
 		if err != nil {
 			t.Fatal(err)

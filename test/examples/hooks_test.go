@@ -89,12 +89,16 @@ func TestAlertsOfTheExample(t *testing.T) {
 	}
 }
 
-// docs/hooks.md: its configurations and URLs are valid, its links lead somewhere, and the
-// environment that it promises is what a hook gets.
+// docs/hooks.md and docs/alerts.md: their configurations and URLs are valid, their links lead somewhere, and the
+// environment that they promise is what a hook gets.
 func TestHooksGuide(t *testing.T) {
-	data, err := os.ReadFile(filepath.Join(root, "docs", "hooks.md"))
-	if err != nil {
-		t.Fatal(err)
+	var data []byte
+	for _, page := range []string{"hooks.md", "alerts.md"} {
+		text, err := os.ReadFile(filepath.Join(root, "docs", page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		data = append(data, text...)
 	}
 	const rest = "cluster: web\nnode: {id: lb1, listen: 10.0.0.1, role: witness}\n"
 	configurations := 0
@@ -103,7 +107,7 @@ func TestHooksGuide(t *testing.T) {
 			continue
 		}
 		configurations++
-		if c, err := config.Parse("docs/hooks.md", []byte(rest+m[3])); err != nil || len(c.Warnings) > 0 {
+		if c, err := config.Parse("example", []byte(rest+m[3])); err != nil || len(c.Warnings) > 0 {
 			t.Errorf("%v\n%s", err, m[3])
 		}
 	}
