@@ -43,7 +43,7 @@ func quiets(b Bench) []quietly {
 	return []quietly{
 		{condition: report.Control, length: b.Quiet},
 		{condition: "HAProxy reloaded 60 times under traffic", key: "haproxy-reloaded", times: 6},
-		{condition: "HAProxy paused 60 times for 0.2 s", key: "haproxy-paused", times: 6},
+		{condition: "HAProxy frozen 60 times for 0.2 s", key: "haproxy-paused", times: 6},
 		{condition: "HAProxy's reload fails", length: min(brief, b.Quiet), key: "haproxy-reload-failed"},
 		{condition: "HAProxy at its maxconn", length: min(brief, b.Quiet), key: "haproxy-full"},
 		{condition: "10 sessions on HAProxy's stats socket", length: min(brief, b.Quiet), key: "stats-busy"},

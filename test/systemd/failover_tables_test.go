@@ -22,7 +22,7 @@ import (
 var (
 	buoyFromSetup      = failoverSystem{"buoy", func(s *failoverScene) { s.startBuoy("plain") }}
 	defaultKeepalived  = newKeepalivedSystem("keepalived, default timers", "1")
-	tolerantKeepalived = newKeepalivedSystem("keepalived, tuned for the same pause", lab.Tuned.Advert)
+	tolerantKeepalived = newKeepalivedSystem("keepalived, tuned for the same freeze", lab.Tuned.Advert)
 )
 
 func newKeepalivedSystem(name, advert string) failoverSystem {
@@ -102,7 +102,7 @@ func TestFiguresOfTimers(t *testing.T) {
 			tolerantKeepalived,
 			newKeepalivedSystem("keepalived, an advert every 100 ms", "0.1"),
 		},
-		faults: []failoverFault{machineIsLost, {name: "five pauses of 0.5 s", begin: pauseFiveTimes}, s.newPowerCutWithPacketLoss()},
+		faults: []failoverFault{machineIsLost, {name: "five freezes of 0.5 s", begin: pauseFiveTimes}, s.newPowerCutWithPacketLoss()},
 	})
 	publish(t, "docs/benchmarks.md", "timers", figures.Markdown())
 }
