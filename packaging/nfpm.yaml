@@ -12,7 +12,7 @@ description: |-
   keeps a floating IP on a healthy load balancer
   One small daemon runs beside each HAProxy. The daemons elect a leader by
   majority, which points the address at a healthy balancer through the cloud's
-  API, and keeps checking that it is still there.
+  API or by ARP on your own network, and keeps checking that it is still there.
 
 # ca-certificates: for the cloud's API; not needed by a witness or with layer2. dbus: tells the daemon that it
 # is only being restarted, so that it keeps the address.

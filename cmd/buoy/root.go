@@ -30,7 +30,8 @@ func newRootCommand() *cobra.Command {
 		Use:   "buoy",
 		Short: "Keep a floating IP on a healthy load balancer",
 		Long: `buoy keeps a floating IP on a healthy load balancer. Every balancer runs one daemon. The daemons
-elect a leader, which assigns the address to a healthy balancer through the cloud's API.`,
+elect a leader, which moves the address to a healthy balancer: through the cloud's API, or by ARP
+on your own network.`,
 		Example: `  sudo buoy setup        # on each machine
   buoy status --watch`,
 		Version:       version,

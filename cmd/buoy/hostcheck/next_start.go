@@ -106,7 +106,7 @@ func isAboutPrivateFile(err error) bool {
 }
 
 // alertAdvice has commands that can be pasted, and pasted again with a corrected URL.
-const alertAdvice = `A member without alerts can send none while it is cut off from the others. Run this on each member without alerts, with a URL as in /usr/share/doc/buoy/docs/hooks.md:
+const alertAdvice = `A member without alerts can send none while it is cut off from the others. Run this on each member without alerts, with a URL as in /usr/share/doc/buoy/docs/alerts.md:
 
     url='smtp://USER:PASSWORD@HOST:2525/?from=buoy@DOMAIN&to=YOU@DOMAIN'
     sudo install -m 600 -o buoy /dev/null /etc/buoy/alerts

@@ -175,7 +175,7 @@ func (c *conversion) writeAlerts() {
 		return err != nil || !mailbox.MatchString(address)
 	}
 	if !mailServer.MatchString(server) || isUnusual(from) || slices.ContainsFunc(to, isUnusual) {
-		c.writeComment(0, "TODO: alerts: for the addresses of notification_email (%s), see /usr/share/doc/buoy/docs/hooks.md", where)
+		c.writeComment(0, "TODO: alerts: for the addresses of notification_email (%s), see /usr/share/doc/buoy/docs/alerts.md", where)
 		return
 	}
 	c.writeKey(0, "alerts:", "")
