@@ -107,7 +107,8 @@ func TestHooksGuide(t *testing.T) {
 			continue
 		}
 		configurations++
-		if c, err := config.Parse("example", []byte(rest+m[3])); err != nil || len(c.Warnings) > 0 {
+		block := regexp.MustCompile("(?m)^"+m[1]).ReplaceAllString(m[3], "") // A block in a list is indented.
+		if c, err := config.Parse("example", []byte(rest+block)); err != nil || len(c.Warnings) > 0 {
 			t.Errorf("%v\n%s", err, m[3])
 		}
 	}
