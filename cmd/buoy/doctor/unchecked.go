@@ -40,7 +40,7 @@ func (d *doctor) describeStepsToCheck(ctx context.Context, process proc.Process)
 	if err != nil || addrErr != nil { // Any particular socket or port would be a guess.
 		return "add that check and `ports`: /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy"
 	}
-	plan := haproxy.Propose(haproxycfg.Host{
+	plan := haproxy.ProposeToShow(haproxycfg.Host{
 		Private: d.Config.Node.Advertise.Addr(), LocalAddrs: localAddrs, Ports: d.Config.Ports, SocketDir: haproxycfg.FindSocketDir(),
 		CanOpenSocket: func(socket string) bool { return unix.Access(socket, unix.W_OK) == nil },
 	})

@@ -1,6 +1,7 @@
 package haproxycfg
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -48,5 +49,17 @@ func TestTool(t *testing.T) {
 		if _, says := FindTool(text + "\n"); (says != "") != want || strings.Contains(says, "\n") {
 			t.Errorf("%q: found %q, want %v", text, says, want)
 		}
+	}
+}
+
+func TestPlanToShowHasTheLinesAndSearchesNoTool(t *testing.T) {
+	t.Parallel()
+	r := configured("# Ansible managed\n" + common + wwwFrontend + appBackend)
+	toApply, toShow := r.Propose(host), r.ProposeToShow(host)
+	if len(toShow.Added) == 0 || !slices.Equal(toShow.Added, toApply.Added) {
+		t.Errorf("lines %v, want %v", toShow.Added, toApply.Added)
+	}
+	if toApply.ManualReason == "" || toShow.ManualReason != "" {
+		t.Errorf("the reasons are %q to apply it, and %q to show it", toApply.ManualReason, toShow.ManualReason)
 	}
 }
