@@ -258,9 +258,12 @@ func (r *Running) Sockets() (paths []string) {
 }
 
 // newPlan returns a plan without lines. Its ManualReason is set if the operator has to change the file.
-func (r *Running) newPlan() *Plan {
+func (r *Running) newPlan() *Plan { return r.newPlanSearching(r.content) }
+
+// newPlanSearching is newPlan, but looks for the comment of a tool only in top, with which the file begins.
+func (r *Running) newPlanSearching(top string) *Plan {
 	p := &Plan{file: r.parse(), ManualReason: r.manualReason}
-	if at, says := FindTool(r.content); says != "" {
+	if at, says := FindTool(top); says != "" {
 		p.leaveToOperator("line %d of %s says %q", at, filepath.Base(r.Path), says)
 	}
 	return p

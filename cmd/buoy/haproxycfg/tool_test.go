@@ -1,7 +1,6 @@
 package haproxycfg
 
 import (
-	"slices"
 	"strings"
 	"testing"
 )
@@ -52,14 +51,15 @@ func TestTool(t *testing.T) {
 	}
 }
 
-func TestPlanToShowHasTheLinesAndSearchesNoTool(t *testing.T) {
+func TestPlanToShowSearchesOnlyTheTopForATool(t *testing.T) {
 	t.Parallel()
-	r := configured("# Ansible managed\n" + common + wwwFrontend + appBackend)
-	toApply, toShow := r.Propose(host), r.ProposeToShow(host)
-	if len(toShow.Added) == 0 || !slices.Equal(toShow.Added, toApply.Added) {
-		t.Errorf("lines %v, want %v", toShow.Added, toApply.Added)
+	const marker, site = "# Ansible managed\n", common + wwwFrontend + appBackend
+	r := configured(marker + site)
+	if toShow, toApply := r.ProposeToShow(host).String(), r.Propose(host).String(); toShow == "" || toShow != toApply {
+		t.Errorf("got:\n%swant:\n%s", toShow, toApply)
 	}
-	if toApply.ManualReason == "" || toShow.ManualReason != "" {
+	r = configured(site + strings.Repeat("  option tcp-smart-connect\n", 3000) + marker)
+	if toShow, toApply := r.ProposeToShow(host), r.Propose(host); toApply.ManualReason == "" || toShow.ManualReason != "" {
 		t.Errorf("the reasons are %q to apply it, and %q to show it", toApply.ManualReason, toShow.ManualReason)
 	}
 }
