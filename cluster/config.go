@@ -90,6 +90,8 @@ type Config struct {
 	Guard Guard
 	// Manual lets this node take over or remove an address that an operator has added by hand. It may be nil.
 	Manual ManualAddresses
+	// Interfaces is nil unless this machine has the floating IPs on several network interfaces. It must not change.
+	Interfaces *fsm.Interfaces
 	// PollRenewal reports whether the Claimer has got a new token since the last call. It may be nil.
 	PollRenewal func() bool
 	// SelfTestProvesWrite says that the Claimer's self-test proves the right to write, which verifying an address does not.

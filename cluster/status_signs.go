@@ -23,6 +23,8 @@ type faultSigns struct {
 	unreachedSince   time.Time // its kernel lacks something, or a probe of it is silent
 	suspicion        int       // the count of its last suspicion
 	suspicionBeganAt time.Time
+
+	noCarrierSince map[string]time.Time // by the name in its fsm.Interfaces
 }
 
 // noteSigns updates the signs of each holder in d, and forgets those of the other members.
@@ -54,6 +56,7 @@ func (l *loop) noteSigns(d placement.Decision, now time.Time) {
 			began = s.suspicionBeganAt
 		}
 		s.unreachedSince = trackSince(s.unreachedSince, seemsUnreached(d, c, d.Addresses[i]), began)
+		s.noCarrierSince = trackLostCarriers(s.noCarrierSince, c.Report, now)
 		l.signs[c.Member.ID] = s
 	}
 }
@@ -64,6 +67,19 @@ func trackSince(since time.Time, holds bool, began time.Time) time.Time {
 		return time.Time{}
 	}
 	return cmp.Or(since, began)
+}
+
+// trackLostCarriers returns since when each of a member's fsm.Interfaces has had no carrier. since is the previous
+// result.
+func trackLostCarriers(since map[string]time.Time, report *fsm.Report, now time.Time) map[string]time.Time {
+	if report.Interfaces == nil || report.Outside == nil {
+		return nil
+	}
+	lost := map[string]time.Time{}
+	for _, fault := range report.Outside.Faults {
+		lost[fault.Interface] = cmp.Or(since[fault.Interface], now)
+	}
+	return lost
 }
 
 // seemsUnreached reports whether anything suggests that the clients of a do not reach its holder.
@@ -83,6 +99,8 @@ func seemsUnreached(d placement.Decision, holder placement.Candidate, a placemen
 func (l *loop) measureDetection(id string, r fsm.Report, why fsm.Reason, now time.Time) time.Duration {
 	ageOf := func(sign time.Time) time.Duration { return now.Sub(cmp.Or(sign, now)) }
 	switch signs := l.signs[id]; {
+	case why.MoveCode().IsReachabilityFault() && why.Interface != "":
+		return ageOf(signs.noCarrierSince[why.Interface])
 	case why.MoveCode().IsReachabilityFault():
 		return ageOf(signs.unreachedSince)
 	case why.Code == fsm.ReasonServesBetter && !why.Failure.Lowered: // Its health has not changed.

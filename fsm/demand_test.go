@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -25,7 +26,13 @@ func TestLargestReportFits(t *testing.T) {
 		missing := slices.Repeat([]string{strings.Repeat("n", 64)}, MaxNames)
 		checks = append(checks, Check{Name: fmt.Sprint("check", i), Output: strings.Repeat("o", 256), Missing: missing[:i/8], Service: s})
 	}
-	if _, err := (Command{Report: &Report{Checks: checks, Service: ServiceOf(checks)}}).Encode(); err != nil {
+	interfaces := &Interfaces{Main: "eth0", Others: map[netip.Addr]string{}, OtherMACs: []string{"02:00:00:00:00:01"}}
+	for i := range 255 {
+		ip := netip.MustParseAddr(fmt.Sprintf("2001:1111:2222:3333:4444:5555:6666:77%02x", i))
+		interfaces.Others[ip] = "eth2"
+	}
+	report := Report{Checks: checks, Service: ServiceOf(checks), Interfaces: interfaces}
+	if _, err := (Command{Report: &report}).Encode(); err != nil {
 		t.Error(err)
 	}
 }

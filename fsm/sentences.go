@@ -86,6 +86,13 @@ var reasonTemplates = map[Code]string{
 	ReasonPubliclyUnreachable: "{member} is unreachable from outside ({detail})",
 }
 
+// linkTemplates holds the sentences for a Reason that has an Interface, which need not lead to the outside.
+var linkTemplates = map[Code]string{
+	ReasonCutOff:              "{holder} had lost a link to clients ({detail})",
+	ReasonPubliclyUnreachable: "{member} has lost a link to clients ({detail})",
+	ReasonMayNotBeReached:     "{interface} on {member} has no steady carrier",
+}
+
 // checkTemplates holds a sentence for each cause of a failed check of HAProxy whose output is not fit for people.
 var checkTemplates = map[string]string{
 	CauseGone:        "HAProxy [is|was] not running on {member}",
@@ -107,6 +114,9 @@ func (r Reason) String() string {
 		code, member, isPast = cmp.Or(r.Cause, code), r.Holder, true
 	}
 	template := cmp.Or(checkTemplates[r.CheckCause], reasonTemplates[code], string(code))
+	if r.Interface != "" {
+		template = cmp.Or(linkTemplates[code], template)
+	}
 	template = replaceEnclosed(template, "[", "]", func(tenses string) string {
 		present, past, _ := strings.Cut(tenses, "|")
 		if isPast {
@@ -150,6 +160,8 @@ func (r Reason) formatField(name, member string) string {
 		return r.IP.String()
 	case "delay":
 		return r.Delay.String()
+	case "interface":
+		return r.Interface
 	case "detail":
 		return r.Detail
 	}

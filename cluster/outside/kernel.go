@@ -14,20 +14,13 @@ import (
 // lose the floating IP to a standby that recovered a moment earlier.
 const faultLingerTime = 3 * time.Second
 
-// These addresses represent an arbitrary client on the internet in route lookups; no packet is ever sent to them. They belong to
-// a DNS root server, because hardened machines have no route to the ranges that are reserved for documentation.
-var (
-	internetIPv4 = netip.MustParseAddr("198.41.0.4")
-	internetIPv6 = netip.MustParseAddr("2001:503:ba3e::2:30")
-)
-
 // internetAddrFor returns an address on the internet in the same family as ip, for looking up the route that replies to clients
 // take.
 func internetAddrFor(ip netip.Addr) netip.Addr {
 	if ip.Is4() {
-		return internetIPv4
+		return network.InternetIPv4
 	}
-	return internetIPv6
+	return network.InternetIPv6
 }
 
 // kernelHistory remembers what this machine's kernel has shown about three things that the clients of one floating IP need: a
@@ -42,6 +35,8 @@ type kernelHistory struct {
 
 	// cause describes the current or most recent fault for the operator, such as "eth0 has no carrier".
 	cause string
+	// lostInterface is fsm.KernelFault.Interface of that fault.
+	lostInterface string
 	// wrongRouteCause is the latest fault description that said that replies to clients get lost on a changed route. It is kept
 	// to recognize that kind of fault, which is reported as less certain, because it is inferred from traffic rather than read
 	// from the kernel.
@@ -63,7 +58,11 @@ func (w *Watcher) addKernelFaults(report *fsm.Outside, now time.Time) (needsQuic
 			history = &kernelHistory{}
 			w.kernelHistories[ip] = history
 		}
-		history.recordFault(w.detectFault(ip, history, now), now)
+		lostInterface, cause := w.detectLostCarrier(ip)
+		if cause == "" && !w.interfaces.IsOnOther(ip) {
+			cause = w.detectFault(ip, history, now)
+		}
+		history.recordFault(cause, lostInterface, now)
 		if fault, found := history.faultToReport(ip, now); found {
 			report.Faults = append(report.Faults, fault)
 			needsQuickRound = needsQuickRound || !fault.Lasting
@@ -137,12 +136,12 @@ func familyName(ip netip.Addr) string {
 
 // recordFault records the result of one check of the link, address and route. cause describes the fault that was found; an empty
 // cause ends the current fault.
-func (h *kernelHistory) recordFault(cause string, now time.Time) {
+func (h *kernelHistory) recordFault(cause, lostInterface string, now time.Time) {
 	if cause == "" {
 		h.faultSince = time.Time{}
 		return
 	}
-	h.cause = cause
+	h.cause, h.lostInterface = cause, lostInterface
 	h.faultSince = fsm.Earliest(h.faultSince, now)
 	h.lastSeen = now
 }
@@ -152,7 +151,9 @@ func (h *kernelHistory) recordFault(cause string, now time.Time) {
 // brief interruption such as `netplan apply` causes none.
 func (h *kernelHistory) faultToReport(ip netip.Addr, now time.Time) (fault fsm.KernelFault, found bool) {
 	lasting := !h.faultSince.IsZero() && now.Sub(h.faultSince) >= fsm.ReturnTime
-	fault = fsm.KernelFault{IP: ip, Cause: h.cause, Lasting: lasting, ByTraffic: h.cause == h.wrongRouteCause}
+	fault = fsm.KernelFault{
+		IP: ip, Cause: h.cause, Lasting: lasting, ByTraffic: h.cause == h.wrongRouteCause, Interface: h.lostInterface,
+	}
 	return fault, h.cause != "" && now.Sub(h.lastSeen) <= faultLingerTime
 }
 

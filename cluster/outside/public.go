@@ -12,7 +12,7 @@ import (
 // also lists the ports at which nothing listens, so that a refused probe there is not taken for a fault.
 func (w *Watcher) addOwnEndpoints(report *fsm.Outside, now time.Time) {
 	var public []netip.Addr
-	for _, ip := range w.addresses {
+	for _, ip := range w.listProbedAddresses() {
 		if slices.ContainsFunc(public, sameFamilyAs(ip)) {
 			continue
 		}

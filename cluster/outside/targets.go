@@ -87,7 +87,7 @@ func (w *Watcher) findTargets(now time.Time) []probeTarget {
 func (w *Watcher) floatingIPTargets(ip netip.Addr, now time.Time) (targets []probeTarget) {
 	holder := w.healthyHolderOf(ip)
 	report := w.state.Reports[holder]
-	if report.Outside == nil || report.Stops() {
+	if report.Outside == nil || report.Stops() || report.Interfaces.IsOnOther(ip) {
 		return nil
 	}
 	// The leader allows the cloud some time to reroute a floating IP after a move. Keep retrying failed probes for 2 s longer, so

@@ -46,12 +46,10 @@ func (p *placer) rescueFailingBackends(addr Address, holder Candidate, target ra
 		result.outranks = result.why.Rank > result.why.Over
 	}
 
-	if target.concerns.has(noNetwork) {
-		return result.blockedBy(fsm.ReasonMayNotBeReached), true
-	}
+	// If the holder still serves some clients, a move could lose them too.
 	servesSome := compared.servedSize > 0 && !p.servesOnlyErrors(holder)
-	if servesSome && target.concerns.worstLoss() >= mayLoseAll {
-		// The holder still serves some clients, and a move could lose them too.
+	if target.concerns.has(noNetwork) || (servesSome && target.concerns.worstLoss() >= mayLoseAll) {
+		result.why.Interface = p.findLostInterface(addr, standby)
 		return result.blockedBy(fsm.ReasonMayNotBeReached), true
 	}
 	if target.concerns.has(damped) && flapDeadline(addr).After(p.now) {

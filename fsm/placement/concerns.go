@@ -18,6 +18,8 @@ type concernKind int
 const (
 	// cannotBeReached: clients could not reach the address on the standby, or an address that moves with it.
 	cannotBeReached concernKind = iota
+	// lacksLink: the standby has several interfaces, and cannotBeReached is certain because its kernel shows it.
+	lacksLink
 	// refusedByCloud: the cloud has recently refused to assign the address to the standby. With View.Local, it may also
 	// mean that the standby cannot be made the leader for now.
 	refusedByCloud
@@ -140,7 +142,11 @@ func (p *placer) listNetworkConcerns(addr Address, standby Candidate) (all conce
 		why := p.describeUnreachable(addr, standby)
 		all.add(concern{kind: cannotBeReached, prevents: plannedMove, loss: mayLoseAll, weight: int64(count), why: why})
 	}
-	if addr.Reach.Standings[standby.Member.ID].ByKernel {
+	isByKernel := func(each Standing) bool { return each.ByKernel }
+	if standby.interfaces() != nil && p.matchesReachability(addr, standby, isByKernel) {
+		all.add(concern{kind: lacksLink, why: p.describeUnreachable(addr, standby)})
+	}
+	if p.hasNoNetwork(addr, standby) {
 		all.add(concern{
 			kind: noNetwork, prevents: plannedMove, loss: losesAll, why: p.describeUnreachable(addr, standby),
 		})
@@ -162,6 +168,9 @@ func (p *placer) listNetworkConcerns(addr Address, standby Candidate) (all conce
 	}
 
 	mayNotBeReached := standby.newReason(fsm.ReasonMayNotBeReached)
+	if standby.interfaces() != nil {
+		mayNotBeReached.Interface = p.findLostInterface(addr, standby)
+	}
 	if p.matchesReachability(addr, standby, func(each Standing) bool { return each.Inconclusive }) {
 		// All balancers may show the same signs.
 		all.add(concern{kind: seemsUnreachable, loss: mayLoseAll, why: mayNotBeReached})

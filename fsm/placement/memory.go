@@ -23,6 +23,9 @@ type Memory struct {
 type eligibility struct {
 	eligible bool
 	since    time.Time
+	// hasLostCarrier is fsm.Outside.HasLostCarrier, and carriersSince is when this leader last saw that end.
+	hasLostCarrier bool
+	carriersSince  time.Time
 }
 
 // addComparison applies to a two-node cluster whose holder has stopped answering the standby. The standby then repeatedly sends
@@ -53,8 +56,13 @@ func (v *View) addEligibilityTimes(now time.Time) {
 		candidate := &v.Members[i]
 		state, known := before[candidate.Member.ID]
 		if ok := isEligible(*candidate); !known || state.eligible != ok {
-			state = eligibility{ok, now}
+			state.eligible, state.since = ok, now
 		}
+		if state.hasLostCarrier {
+			state.carriersSince = now
+		}
+		state.hasLostCarrier = candidate.outsideReport().HasLostCarrier()
+		candidate.carriersSince = state.carriersSince
 		v.Memory.eligibility[candidate.Member.ID] = state
 		// If the member stopped answering before this leader was elected, measure from that earlier time.
 		candidate.eligibilitySince = fsm.Earliest(state.since, candidate.LostAt)

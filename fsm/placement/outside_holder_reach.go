@@ -40,6 +40,8 @@ func (e *reachEvaluator) evaluateHolder(reach *Reach, holder Candidate) {
 	switch fault := e.lastingKernelFault(holder); {
 	case fault != "":
 		reach.CutOff, reach.MoveMayHelp = fault, true
+	case e.lastingCarrierFault(holder) != "": // No other balancer has that carrier either.
+		reach.CutOff = e.lastingCarrierFault(holder)
 	case len(failing) > 0 && (activity == fsm.VisitsHidden || activity == fsm.VisitsOld):
 		reach.Suspected = describeFailingProbes(failing)
 	case len(failing) > 0 && activity != "":
@@ -62,6 +64,12 @@ func (e *reachEvaluator) answersAtAnyBalancer(record fsm.Proof) bool {
 // results of the probes of holder.
 func (e *reachEvaluator) currentProbeRecords(holder Candidate) []fsm.Proof {
 	records := e.probeRecordsWithoutFailures()
+	if holder.interfaces().IsOnOther(e.address.IP) {
+		for i := range records {
+			records[i].Member = "" // The record dates from before the address was put on that interface.
+		}
+		return records
+	}
 	update := func(kind fsm.ProbeKind, port uint16) {
 		if record, due := e.evaluateProbe(holder, kind, port); due {
 			records = append(slices.DeleteFunc(records, record.IsSameProbe), record)

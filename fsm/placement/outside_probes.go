@@ -140,6 +140,18 @@ func (c Candidate) outsideReport() fsm.Outside {
 	return *c.Report.Outside
 }
 
+// interfaces returns the member's fsm.Interfaces, or nil if it has none.
+func (c Candidate) interfaces() *fsm.Interfaces {
+	if c.Report == nil {
+		return nil
+	}
+	return c.Report.Interfaces
+}
+
+func (c Candidate) isWatchingBalancer() bool {
+	return c.Member.Role == fsm.RoleBalancer && c.watchesOutside()
+}
+
 // watchesOutside reports whether there is a current report from the member on the network path between clients and balancers.
 // There is none if the member has `outside: false`, or does not answer the leader.
 func (c Candidate) watchesOutside() bool {

@@ -54,6 +54,11 @@ type Standing struct {
 	// ByKernel is true if the balancer is unreachable because its kernel lacks a link, a route or an IP address. Unlike a failing
 	// probe, that cannot be a false alarm.
 	ByKernel bool
+	// LostInterface is the one of the balancer's fsm.Interfaces that has no carrier, or had none a moment ago. It is
+	// set even if all balancers have that fault.
+	LostInterface string
+	// LacksCarrier is true if LostInterface has had no carrier for some time, and still has none.
+	LacksCarrier bool
 	// ByRoute is true if the balancer is considered unreachable because its route to the clients has changed, and its traffic
 	// since then suggests that the new route does not work. That conclusion may be wrong.
 	ByRoute bool
@@ -118,7 +123,7 @@ func (e *reachEvaluator) evaluate() Reach {
 		// The holder cannot be probed now, for example because its daemon is restarting. Keep the Raft log's records of which
 		// probes work and which fail, because a lack of results is not a recovery.
 		reach.Proofs = slices.Clone(e.records)
-		reach.CutOff = e.lastingKernelFault(holder)
+		reach.CutOff = cmp.Or(e.lastingKernelFault(holder), e.lastingCarrierFault(holder))
 		reach.Unanswered = slices.ContainsFunc(reach.Proofs, func(record fsm.Proof) bool { return record.Lost })
 	}
 	if addr.Away && !addr.Moving && reach.CutOff == "" {
@@ -176,7 +181,15 @@ func (e *reachEvaluator) evaluateReachability(balancer Candidate) Standing {
 	if reachability.Unreachable != "" {
 		reachability.ByKernel, reachability.ByRoute = !fault.ByTraffic, fault.ByTraffic
 	}
-	reachability.MayNotPreempt = reachability.Inconclusive && e.hasBalancerWithoutKernelFault()
+	reachability.MayNotPreempt = reachability.Inconclusive && e.hasBalancerWithoutKernelFault(fault)
+	if fault.Interface != "" {
+		// If all balancers lack this carrier, no move is worth it. But a move for another reason loses no client.
+		reachability.LostInterface, reachability.MayNotPreempt = fault.Interface, true
+		reachability.LacksCarrier, reachability.Inconclusive = fault.Lasting, !e.doAllLackCarrier()
+	}
+	if balancer.interfaces().IsOnOther(e.address.IP) {
+		return reachability
+	}
 	outside := balancer.outsideReport()
 	if !outside.PublicReplaced && e.index.findFamilyProbes(balancer.Member.ID, e.address.IP).answersAtAllPorts {
 		// Shortcut: every port answers reliably, so looking at each port would add nothing.
@@ -267,16 +280,39 @@ func (e *reachEvaluator) wasUnreachableAt(balancer Candidate) bool {
 // the network may be designed that way. A changed route that real traffic suggests is broken is returned even then.
 func (e *reachEvaluator) lastingKernelFault(candidate Candidate) string {
 	fault := candidate.outsideReport().FindKernelFault(e.address.IP)
-	if fault.Lasting && (fault.ByTraffic || e.hasBalancerWithoutKernelFault()) {
+	if fault.Lasting && (fault.ByTraffic || e.hasBalancerWithoutKernelFault(fault)) {
 		return fault.Cause
 	}
 	return ""
 }
 
-func (e *reachEvaluator) hasBalancerWithoutKernelFault() bool {
+// lastingCarrierFault describes that the floating IP's own interface on candidate has had no carrier for some time,
+// even if that is so on every balancer. It returns "" otherwise, and always for a member without fsm.Interfaces.
+func (e *reachEvaluator) lastingCarrierFault(candidate Candidate) string {
+	if fault := candidate.outsideReport().FindKernelFault(e.address.IP); fault.Lasting && fault.Interface != "" {
+		return fault.Cause
+	}
+	return ""
+}
+
+// doAllLackCarrier reports whether each balancer whose carrier counts has a lastingCarrierFault, as when a switch is
+// off.
+func (e *reachEvaluator) doAllLackCarrier() bool {
+	return !slices.ContainsFunc(e.Members, func(candidate Candidate) bool {
+		return e.doesCarrierCount(candidate) && e.lastingCarrierFault(candidate) == ""
+	})
+}
+
+// doesCarrierCount reports whether candidate has the floating IP or could get it, and reports its carriers.
+func (e *reachEvaluator) doesCarrierCount(candidate Candidate) bool {
+	return candidate.isWatchingBalancer() && (candidate.Member.ID == e.address.Holder || isProbed(candidate))
+}
+
+// hasBalancerWithoutKernelFault reports whether some balancer shows that fault is not common to all.
+func (e *reachEvaluator) hasBalancerWithoutKernelFault(fault fsm.KernelFault) bool {
 	return slices.ContainsFunc(e.Members, func(candidate Candidate) bool {
-		isWatchingBalancer := candidate.Member.Role == fsm.RoleBalancer && candidate.watchesOutside()
-		return isWatchingBalancer && candidate.outsideReport().FindKernelFault(e.address.IP).Cause == ""
+		counts := candidate.isWatchingBalancer() && (fault.Interface == "" || e.doesCarrierCount(candidate))
+		return counts && candidate.outsideReport().FindKernelFault(e.address.IP).Cause == ""
 	})
 }
 

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -31,7 +30,10 @@ func (p *placer) countUnreachable(addr Address, candidate Candidate) int {
 func (p *placer) describeUnreachable(addr Address, candidate Candidate) fsm.Reason {
 	why := fsm.Reason{Code: fsm.ReasonPubliclyUnreachable, Member: candidate.displayName()}
 	for _, each := range p.addressesMovingWith(addr) {
-		why.Detail = cmp.Or(why.Detail, each.Reach.Standings[candidate.Member.ID].Unreachable)
+		if standing := each.Reach.Standings[candidate.Member.ID]; standing.Unreachable != "" {
+			why.Detail, why.Interface = standing.Unreachable, standing.LostInterface
+			break
+		}
 	}
 	return why
 }

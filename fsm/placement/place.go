@@ -51,6 +51,8 @@ type placer struct {
 	usedBackends    map[servicePair][]fsm.Backend
 	comparisons     map[servicePair]serviceComparison
 	unservedSizes   map[servicePair]unservedBackends
+	// isOffline caches the result of hasNoNetwork for each member with several interfaces.
+	isOffline map[string]bool
 }
 
 // servicePair is the key for cached comparisons: the reports of a holder and of a standby on their HAProxy.
@@ -67,6 +69,7 @@ func newPlacer(view View, now time.Time) *placer {
 	p := &placer{
 		View: view, now: now, original: view.Addresses,
 		counts: map[string]addressCount{}, wasSilent: map[string]bool{},
+		isOffline:       map[string]bool{},
 		doubtsOf:        map[netip.Addr][]fsm.Doubt{},
 		backendConcerns: map[backendConcernsKey]concerns{},
 		backendFaults:   map[*fsm.Service]Verdict{},
@@ -188,8 +191,9 @@ func (a Address) staysBehind(primary Address, primaryPlacement Placement) bool {
 		return false // The primary address is moving for some other reason, so both move together.
 	}
 	// The primary address stays where it is. Do not join it if clients are known to be unable to reach
-	// this address there.
-	return a.Reach.Standings[primaryPlacement.Member].Unreachable != ""
+	// this address there. But an address that only awaits its carrier would be on no machine if it stayed behind.
+	standing := a.Reach.Standings[primaryPlacement.Member]
+	return standing.Unreachable != "" && !standing.LacksCarrier
 }
 
 // placeAddress chooses the member for one address, without trying to keep it together with the primary address.

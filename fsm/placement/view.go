@@ -63,6 +63,10 @@ type Candidate struct {
 	// became ineligible. preempt_delay is measured from this time, and so are the delays that give a failed holder time
 	// to recover, such as restart_grace.
 	eligibilitySince time.Time
+	// carriersSince is when the member last lacked the carrier of one of its fsm.Interfaces, or zero. That does not
+	// make it ineligible, but preempt_delay is measured from this time too, because spanning tree may still block the
+	// port.
+	carriersSince time.Time
 	// hangWait is set while the holder's balancer hangs but is still treated as healthy. It contains the time at which
 	// the hang will cause a failover, and the reason for waiting.
 	hangWait *wait

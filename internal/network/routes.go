@@ -12,6 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// These addresses represent an arbitrary client on the internet in route lookups; no packet is ever sent to them. They
+// belong to a DNS root server, because hardened machines have no route to the ranges that are reserved for
+// documentation.
+var (
+	InternetIPv4 = netip.MustParseAddr("198.41.0.4")
+	InternetIPv6 = netip.MustParseAddr("2001:503:ba3e::2:30")
+)
+
 // ErrNoRoute is returned by [Routes.Lookup] if the kernel would not send the packet.
 var ErrNoRoute = errors.New("no route")
 
