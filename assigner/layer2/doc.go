@@ -47,11 +47,13 @@
 // A renewal looks whether its address is still there only if the kernel has reported a removal since the last look
 // (network.TemporaryAddresses).
 //
+// The addresses may be on several interfaces (links.go). "The interface" is then that of the address in question.
+//
 // The right to write is checked right before the address is added, and again right after. If it has
 // ended in between, the address is removed before it has been announced.
 //
 // The provider refuses to work with an address that was configured on this machine by hand or by another program, and
-// does not change it. There are two exceptions, both only on the configured interface:
+// does not change it. There are two exceptions, both only on the address's own interface:
 //
 //   - A running keepalived has the address in its configuration. The address is then shared: a paused cluster sees it
 //     here, and a claim leaves keepalived's entry alone. The keeper adds its own when that entry is gone.

@@ -252,13 +252,13 @@ func TestWaitBeginsAtOnce(t *testing.T) {
 	lb1 := newSegment(t, "lb1")[0]
 	lb1.flush(t)
 	p := newProvider(t, Options{})
-	if p.link.flush.end == 0 {
+	if p.links.main().flush.end == 0 {
 		t.Error("the wait has not begun with the provider")
 	}
 	removedAt := clock.Boottime()
-	k := &keeper{ip: ip6, link: p.link, place: onInterface}
+	k := &keeper{ip: ip6, link: p.links.main(), place: onInterface}
 	k.chooseNextPlacement(lb1.link(t).Attrs().Index)
-	if p.link.flush.end < removedAt+flushWait {
+	if p.links.main().flush.end < removedAt+flushWait {
 		t.Error("the wait has not begun with the renewal that missed the address")
 	}
 }
@@ -272,7 +272,7 @@ func TestAnnouncedAgainOnlyOnArrival(t *testing.T) {
 		t.Helper()
 		now := clock.Boottime()
 		k := &keeper{
-			ip: ip4, link: p.link, finder: p.finder, log: p.log, place: from,
+			ip: ip4, link: p.links.main(), renewing: &p.renewing, log: p.log, place: from,
 			renewedAt: now + testutil.Patience, seriesStart: now, announced: len(firstAnnouncements),
 		}
 		k.renewAddress()
@@ -295,7 +295,7 @@ func TestClaimOnLoopbackIsAnnounced(t *testing.T) {
 	heard := hosts[1].hear(t, ip4, hosts[0].mac)
 	p := newProvider(t, Options{})
 	hosts[0].flush(t)
-	p.link.flush.end = clock.Boottime() + time.Hour
+	p.links.main().flush.end = clock.Boottime() + time.Hour
 	claim(t, p, ip4, 1)
 	testutil.Eventually(t, "it is announced", func() bool { return heard() > 0 })
 }

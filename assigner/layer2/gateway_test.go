@@ -61,7 +61,7 @@ func TestSlowLookupDelaysOnlyTheRequest(t *testing.T) {
 	s := newKeepingSite(t)
 	listed := make(chan []netip.Addr, 1)
 	defer close(listed)
-	s.provider.finder.list = func(bool) []netip.Addr { return <-listed }
+	s.provider.links.main().finder.list = func(bool) []netip.Addr { return <-listed }
 	heard := s.lb2.hear(t, ip4, s.lb1.mac)
 	claim(t, s.provider, ip4, 1)
 	testutil.Eventually(t, "it is announced", func() bool { return heard() > 0 })
@@ -78,12 +78,12 @@ func TestOnlyAClaimedAddressAsksTheGateway(t *testing.T) {
 	s := newKeepingSite(t)
 	list := s.recordBroadcasts(t)
 	now := clock.Boottime()
-	kept := &keeper{ip: ip4.Next(), link: s.provider.link, renewedAt: now}
+	kept := &keeper{ip: ip4.Next(), link: s.provider.links.main(), renewedAt: now}
 	kept.isKept.Store(true)
 	kept.askGateways([]netip.Addr{router4})
-	lapsed := &keeper{ip: ip4.Prev(), link: s.provider.link, renewedAt: now - lifetime}
+	lapsed := &keeper{ip: ip4.Prev(), link: s.provider.links.main(), renewedAt: now - lifetime}
 	lapsed.askGateways([]netip.Addr{router4})
-	claimed := &keeper{ip: ip4, link: s.provider.link, renewedAt: now + testutil.Patience}
+	claimed := &keeper{ip: ip4, link: s.provider.links.main(), renewedAt: now + testutil.Patience}
 	claimed.askGateways([]netip.Addr{router4})
 
 	var requests [][]byte

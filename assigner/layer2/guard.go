@@ -41,7 +41,7 @@ func (g *Guard) CanKeep(ctx context.Context, ips ...netip.Addr) bool {
 	if len(g.listKept()) > 0 {
 		return true // Keep is probing the routers, and there must be no further broadcasts.
 	}
-	found, err := g.provider.link.findRouters(ctx, ips)
+	found, err := g.provider.links.findRouters(ctx, ips)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
@@ -127,25 +127,27 @@ func (g *Guard) beginKeeping(term uint64) {
 
 // watch sends probes and handles the answers, until no address is kept or ctx ends. It fails if it cannot listen, as without a carrier.
 func (g *Guard) watch(ctx context.Context) error {
-	attrs, err := g.provider.link.readUsableAttrs()
-	if err != nil {
-		return err
-	}
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	frames := make(chan []byte)
-	for _, family := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
-		conn, err := listenForAnswers(attrs.Index, family)
+	frames := make(chan receivedFrame)
+	for _, l := range g.provider.links.all {
+		attrs, err := l.readUsableAttrs()
 		if err != nil {
 			return err
 		}
-		defer conn.Close()
-		readers.Go(func() { readFrames(ctx, conn, frames) })
+		for _, family := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+			conn, err := listenForAnswers(attrs.Index, family)
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			readers.Go(func() { readFrames(ctx, l, conn, frames) })
+		}
 	}
 
-	unanswered := map[netip.Addr]int{} // by the router's address
+	unanswered := map[routerKey]int{}
 	kept, ownCards := g.listKept(), sync.OnceValue(listOwnCards)
 	nextRound := time.After(0)
 	for round := 0; ; {
@@ -159,10 +161,13 @@ func (g *Guard) watch(ctx context.Context) error {
 			if len(kept) == 0 {
 				return nil
 			}
-			if _, err := g.provider.link.readUsableAttrs(); err != nil {
+			if err := g.provider.links.checkUsable(); err != nil {
 				return err
 			}
 			g.probeRouters(kept, unanswered)
+			if err := g.checkComplete(); err != nil {
+				return err
+			}
 			if round%roundsPerBroadcast == 0 {
 				g.askWhoHas(kept[round/roundsPerBroadcast%len(kept)])
 			}
@@ -172,8 +177,34 @@ func (g *Guard) watch(ctx context.Context) error {
 	}
 }
 
-// readFrames passes on what conn receives, until ctx ends or reading fails. After a failure, the routers seem not to answer.
-func readFrames(ctx context.Context, conn *os.File, frames chan<- []byte) {
+// checkComplete returns an error if the addresses are on several interfaces, and this machine no longer has all of
+// them. It may then be deaf on an interface that has no router to show that.
+func (g *Guard) checkComplete() error {
+	p := g.provider
+	if len(p.links.all) == 1 {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, l := range p.links.all {
+		for _, ip := range l.ips {
+			if p.findKeeper(ip) == nil {
+				return fmt.Errorf("it moves together with %s, which this machine no longer has", ip)
+			}
+		}
+	}
+	return nil
+}
+
+// receivedFrame is a frame, and the interface at which it has arrived.
+type receivedFrame struct {
+	data []byte
+	on   *link
+}
+
+// readFrames passes on what conn receives on l, until ctx ends or reading fails. After a failure, the routers seem not
+// to answer.
+func readFrames(ctx context.Context, l *link, conn *os.File, frames chan<- receivedFrame) {
 	for {
 		frame := make([]byte, maxFrame)
 		n, err := conn.Read(frame)
@@ -181,7 +212,7 @@ func readFrames(ctx context.Context, conn *os.File, frames chan<- []byte) {
 			return
 		}
 		select {
-		case frames <- frame[:n]:
+		case frames <- receivedFrame{frame[:n], l}:
 		case <-ctx.Done():
 			return
 		}
@@ -189,8 +220,10 @@ func readFrames(ctx context.Context, conn *os.File, frames chan<- []byte) {
 }
 
 // handleFrame gives up the address that another machine has according to frame, and notes an answer of a router.
-func (g *Guard) handleFrame(frame []byte, kept []netip.Addr, ownCards func() cards, unanswered map[netip.Addr]int) {
-	ip, from, isAnswer := parseAnswer(frame)
+func (g *Guard) handleFrame(
+	frame receivedFrame, kept []netip.Addr, ownCards func() cards, unanswered map[routerKey]int,
+) {
+	ip, from, isAnswer := parseAnswer(frame.data)
 	if !isAnswer {
 		return
 	}
@@ -198,35 +231,36 @@ func (g *Guard) handleFrame(frame []byte, kept []netip.Addr, ownCards func() car
 		g.giveUp(ip, fmt.Errorf("the machine %s has it", from))
 	}
 	// A request does not show that the router hears this machine.
-	if _, isFromRouter := unanswered[ip]; isFromRouter && !isARPRequest(frame) {
-		unanswered[ip] = 0
+	sender := routerKey{ip, frame.on}
+	if _, isFromRouter := unanswered[sender]; isFromRouter && !isARPRequest(frame.data) {
+		unanswered[sender] = 0
 	}
 }
 
 // probeRouters probes the routers of the kept addresses, and gives up each address whose router is lost. A machine that is deaf would
 // not hear the next holder. Its own ARP requests, which name the address as their sender, would draw the clients away from there.
-func (g *Guard) probeRouters(kept []netip.Addr, unanswered map[netip.Addr]int) {
-	toProbe := map[netip.Addr]router{}
+func (g *Guard) probeRouters(kept []netip.Addr, unanswered map[routerKey]int) {
+	toProbe := map[routerKey]router{}
 	for _, ip := range kept {
 		switch r := g.routerOf(ip); {
 		case !r.ip.IsValid():
 			g.giveUp(ip, errors.New("no router has answered the last tests"))
-		case unanswered[r.ip] >= maxUnanswered:
+		case unanswered[r.key()] >= maxUnanswered:
 			g.giveUp(ip, fmt.Errorf("the router %s no longer answers", r.ip))
 		default:
-			toProbe[r.ip] = r
+			toProbe[r.key()] = r
 		}
 	}
 	for _, r := range toProbe {
-		_ = g.provider.link.sendProbe(r.ip, r.mac) // A probe that cannot be sent stays unanswered.
-		unanswered[r.ip]++
+		_ = r.on.sendProbe(r.ip, r.mac) // A probe that cannot be sent stays unanswered.
+		unanswered[r.key()]++
 	}
 }
 
 // askWhoHas sends a probe for ip, because listening alone would miss a holder whose announcements were lost. If it cannot, it gives
 // ip up.
 func (g *Guard) askWhoHas(ip netip.Addr) {
-	if err := g.provider.link.sendProbe(ip, nil); err != nil {
+	if err := g.provider.links.of(ip).sendProbe(ip, nil); err != nil {
 		g.giveUp(ip, err)
 	}
 }

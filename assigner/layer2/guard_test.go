@@ -233,10 +233,12 @@ func TestWhichRouterCounts(t *testing.T) {
 func TestRequestOfTheRouterIsNoAnswer(t *testing.T) {
 	mac := net.HardwareAddr{2, 0, 0, 0, 0, 1}
 	for op, want := range map[uint16]int{arpRequest: 3, arpReply: 0} {
-		unanswered := map[netip.Addr]int{router4: 3}
-		new(Guard).handleFrame(buildARP(op, mac, router4, noMAC, ip4), []netip.Addr{ip4}, listOwnCards, unanswered)
-		if unanswered[router4] != want {
-			t.Errorf("after the operation %d, %d probes are unanswered", op, unanswered[router4])
+		asked, namesake := routerKey{router4, new(link)}, routerKey{router4, new(link)}
+		unanswered := map[routerKey]int{asked: 3, namesake: 3}
+		frame := receivedFrame{buildARP(op, mac, router4, noMAC, ip4), asked.on}
+		new(Guard).handleFrame(frame, []netip.Addr{ip4}, listOwnCards, unanswered)
+		if unanswered[asked] != want || unanswered[namesake] != 3 {
+			t.Errorf("after the operation %d, the unanswered probes are %v", op, unanswered)
 		}
 	}
 }
@@ -274,7 +276,7 @@ func TestGuardYieldsIfItCannotAsk(t *testing.T) {
 	testutil.Slow(t)
 	s := newKeepingSite(t, router4)
 	s.claimAndKeep(t, ip6)
-	_, linkLocal, err := s.provider.link.findProbeSource(ip6)
+	_, linkLocal, err := s.provider.links.main().findProbeSource(ip6)
 	must(t, err)
 	s.lb1.del(t, linkLocal)
 	s.awaitEndOfKeep(t)

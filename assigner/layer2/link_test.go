@@ -28,7 +28,7 @@ func claimMany(t *testing.T, p *Provider, first netip.Addr, n int) (ips []netip.
 func TestWaitingCallersShareAList(t *testing.T) {
 	const callers = 100
 	newSegment(t, "lb1")
-	link := newProvider(t, Options{}).link
+	link := newProvider(t, Options{}).links.main()
 	before := link.listed.begun.Load()
 	var started, ended sync.WaitGroup
 	started.Add(callers)
@@ -92,11 +92,11 @@ func TestRenewalsListNoAddresses(t *testing.T) {
 	lb1 := newSegment(t, "lb1")[0]
 	p := newProvider(t, Options{})
 	claim(t, p, ip4, 1)
-	before := p.link.listed.begun.Load()
+	before := p.links.main().listed.begun.Load()
 	lb1.awaitRenewals(t, ip4, 1, 0)
 	lb1.down(t)
 	lb1.awaitRenewals(t, ip4, 2, 0)
-	if lists := p.link.listed.begun.Load() - before; lists > 0 {
+	if lists := p.links.main().listed.begun.Load() - before; lists > 0 {
 		t.Errorf("the addresses were listed %d times", lists)
 	}
 }
@@ -109,7 +109,7 @@ func TestRemovalIsNoticed(t *testing.T) {
 		t.Run(strconv.Itoa(others), func(t *testing.T) {
 			families(t, func(t *testing.T, ip netip.Addr) {
 				lb1 := newSegment(t, "lb1")[0]
-				index, temporary := lb1.link(t).Attrs().Index, newProvider(t, Options{}).link.temporary
+				index, temporary := lb1.link(t).Attrs().Index, newProvider(t, Options{}).links.main().temporary
 				must(t, temporary.Put(index, ip, time.Hour))
 				testutil.Eventually(t, "it is found", func() bool { return temporary.IsOn(index, ip) })
 				if temporary.IsOn(loopbackIndex, ip) {

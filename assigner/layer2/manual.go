@@ -2,6 +2,7 @@ package layer2
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 
@@ -29,19 +30,28 @@ func (p *Provider) RemoveManual(ips ...netip.Addr) error {
 	if p.closed {
 		return errClosed
 	}
-	attrs, err := p.link.readAttrs()
+	var errs []error
+	for _, l := range p.links.all {
+		errs = append(errs, p.removeManualOn(l, p.links.selectOn(l, ips)))
+	}
+	return errors.Join(errs...)
+}
+
+// removeManualOn is RemoveManual for one interface. The caller holds p.mu.
+func (p *Provider) removeManualOn(l *link, ips []netip.Addr) error {
+	attrs, err := l.readAttrs()
 	if err != nil {
 		return err
 	}
-	list, err := p.link.listAddresses()
+	list, err := l.listAddresses()
 	if err != nil {
 		return err
 	}
-	for _, entry := range p.link.findManualEntries(attrs.Index, list, ips) {
-		if err := p.link.deleteEntry(entry); err != nil {
+	for _, entry := range l.findManualEntries(attrs.Index, list, ips) {
+		if err := l.deleteEntry(entry); err != nil {
 			return err
 		}
-		p.log.Info("removed an address that was added by hand", "ip", entry.IPNet, "interface", p.link.name)
+		p.log.Info("removed an address that was added by hand", "ip", entry.IPNet, "interface", l.name)
 	}
 	return nil
 }
@@ -58,20 +68,29 @@ func (p *Provider) Announce(ips ...netip.Addr) {
 	}
 }
 
-// Interface returns the name of the interface that gets the addresses.
-func (p *Provider) Interface() string { return p.link.name }
+// FindAddable returns the floating IPs that would count as manual addresses if an operator added them now, each with
+// the name of its interface.
+func (p *Provider) FindAddable() map[netip.Addr]string {
+	found := map[netip.Addr]string{}
+	for _, l := range p.links.all {
+		for _, ip := range l.listAddable() {
+			found[ip] = l.name
+		}
+	}
+	return found
+}
 
-// ListAddable returns the floating IPs that would count as manual addresses if an operator added them now.
-func (p *Provider) ListAddable() []netip.Addr {
-	attrs, err := p.link.readUsableAttrs()
+// listAddable returns the floating IPs of FindAddable that belong on this interface.
+func (l *link) listAddable() []netip.Addr {
+	attrs, err := l.readUsableAttrs()
 	if err != nil {
 		return nil
 	}
-	list, _ := p.link.listAddresses() // After an error, the interface has no address of its own.
-	addable := slices.DeleteFunc(slices.Clone(p.link.ips), func(ip netip.Addr) bool {
-		return !p.link.hasOwnAddress(attrs.Index, ip, list)
+	list, _ := l.listAddresses() // After an error, the interface has no address of its own.
+	addable := slices.DeleteFunc(slices.Clone(l.ips), func(ip netip.Addr) bool {
+		return !l.hasOwnAddress(attrs.Index, ip, list)
 	})
-	return p.link.dropKeepalivedIPs(addable)
+	return l.dropKeepalivedIPs(addable)
 }
 
 // listManual returns the manual addresses in list of the interface with this index, in ascending order.
@@ -143,7 +162,7 @@ func (p *Provider) hasOnlyManualEntry(index int, ip netip.Addr) bool {
 	if !slices.Contains(p.ListManual(), ip) {
 		return false
 	}
-	found, _ := p.link.findAddress(ip) // After an error, none is found.
+	found, _ := p.links.of(ip).findAddress(ip) // After an error, none is found.
 	isClaimed := func(entry netlink.Addr) bool { return entry.LinkIndex == index && !isForeign(entry) }
 	return findEntry(found, index, ip) != nil && !slices.ContainsFunc(found, isClaimed)
 }

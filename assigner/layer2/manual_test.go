@@ -1,6 +1,7 @@
 package layer2
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"testing"
@@ -68,7 +69,7 @@ func TestManualAddressIsRemoved(t *testing.T) {
 	withPrefixes(t, func(t *testing.T, ip netip.Addr, prefix string) {
 		lb1 := newSegment(t, "lb1")[0]
 		p := newProvider(t, memberOptions(ip))
-		if addable := p.ListAddable(); !slices.Equal(addable, []netip.Addr{ip}) {
+		if addable := p.FindAddable(); !maps.Equal(addable, map[netip.Addr]string{ip: ifname}) {
 			t.Errorf("addable: %v", addable)
 		}
 		lb1.add(t, prefix)
@@ -92,16 +93,16 @@ func TestOtherEntriesAreNotManual(t *testing.T) {
 	hostPrefix := func(ip netip.Addr) string { return netip.PrefixFrom(ip, ip.BitLen()).String() }
 	cases := map[string]func(t *testing.T, lb1 *host, p *Provider, ip netip.Addr){
 		"the machine is not a member": func(t *testing.T, lb1 *host, p *Provider, ip netip.Addr) {
-			p.link.isMember = func() bool { return false }
+			p.links.main().isMember = func() bool { return false }
 			lb1.add(t, hostPrefix(ip))
 		},
 		"keepalived may manage it": func(t *testing.T, lb1 *host, p *Provider, ip netip.Addr) {
-			p.link.dropKeepalivedIPs = func([]netip.Addr) []netip.Addr { return nil }
+			p.links.main().dropKeepalivedIPs = func([]netip.Addr) []netip.Addr { return nil }
 			lb1.add(t, hostPrefix(ip))
 		},
 		"it is the only address": func(t *testing.T, lb1 *host, p *Provider, ip netip.Addr) {
 			lb1.del(t, ownAddressBeside(ip))
-			if addable := p.ListAddable(); len(addable) > 0 {
+			if addable := p.FindAddable(); len(addable) > 0 {
 				t.Errorf("addable: %v", addable)
 			}
 			lb1.add(t, hostPrefix(ip))

@@ -36,7 +36,7 @@ func TestProbesAtOnceGetTheirOwnAnswers(t *testing.T) {
 				})
 			}
 			all.Wait()
-			if len(p.link.answers.open) > 0 {
+			if len(p.links.main().answers.open) > 0 {
 				t.Error("a socket is still open")
 			}
 		})

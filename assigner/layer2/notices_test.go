@@ -57,12 +57,12 @@ func TestStallBringsBackAtMostOneAddress(t *testing.T) {
 	for _, ip := range ips {
 		claim(t, p, ip, 1)
 	}
-	p.link.found.mu.Lock() // Each renewal looks at the interface between its check and its write.
+	p.links.main().found.mu.Lock() // Each renewal looks at the interface between its check and its write.
 	testutil.Eventually(t, "all addresses expire", func() bool {
 		return len(slices.DeleteFunc(lb1.listEntries(t), isForeign)) == 0
 	})
 	read := subscribeToAddresses(t)
-	p.link.found.mu.Unlock()
+	p.links.main().found.mu.Unlock()
 	testutil.Eventually(t, "all are given up", func() bool {
 		return !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return p.findKeeper(ip) != nil })
 	})
@@ -78,7 +78,7 @@ func TestStallBringsBackAtMostOneAddress(t *testing.T) {
 // TestLossAfterTheSharedList: a flush is still going on when the first keeper notices it.
 func TestLossAfterTheSharedList(t *testing.T) {
 	lb1, ips := newSegment(t, "lb1")[0], listFollowing("198.18.0.0")
-	l, index := newProvider(t, Options{IPs: ips}).link, lb1.link(t).Attrs().Index
+	l, index := newProvider(t, Options{IPs: ips}).links.main(), lb1.link(t).Attrs().Index
 	for _, ip := range ips[:2] {
 		must(t, l.addAddress(index, ip, onInterface))
 	}

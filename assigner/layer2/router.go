@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -19,21 +20,71 @@ import (
 type router struct {
 	ip  netip.Addr
 	mac net.HardwareAddr
+	on  *link
 }
 
-// CheckRouters returns why a Guard could not keep o.IPs on o.Interface now, with a remedy, or nil if it could. It needs
+// routerKey identifies a router. Its IP address alone does not, because two segments may both use fe80::1.
+type routerKey struct {
+	ip netip.Addr
+	on *link
+}
+
+func (r router) key() routerKey { return routerKey{r.ip, r.on} }
+
+// CheckRouters returns why a Guard could not keep o.IPs now, with a remedy, or nil if it could. It needs
 // CAP_NET_RAW. Without that, the error is [os.ErrPermission].
 func CheckRouters(ctx context.Context, o Options) error {
-	l, err := openLink(o.Interface)
+	ls, err := openLinks(o)
 	if err != nil {
 		return err
 	}
-	defer l.close()
-	if _, err := l.findRouters(ctx, o.IPs); err == nil {
+	defer ls.close()
+	if _, err := ls.findRouters(ctx, o.IPs); err == nil {
 		return nil
 	}
-	_, err = l.findRouters(ctx, o.IPs) // A Guard overlooks a single failure too.
+	_, err = ls.findRouters(ctx, o.IPs) // A Guard overlooks a single failure too.
 	return err
+}
+
+// findRouters is link.findRouters for all interfaces. An inside network often has no router. Its addresses then depend
+// on the router of another interface, which is enough because a successor claims all addresses.
+func (ls links) findRouters(ctx context.Context, ips []netip.Addr) (map[netip.Addr]router, error) {
+	if err := ls.checkUsable(); err != nil {
+		return nil, err
+	}
+	routed := ls.all
+	if len(ls.all) > 1 {
+		routed = slices.DeleteFunc(slices.Clone(ls.all), (*link).lacksGateway)
+	}
+	if len(routed) == 0 {
+		routed = ls.all[:1] // Its error says what is missing.
+	}
+	found := map[netip.Addr]router{}
+	for _, l := range routed {
+		onLink, err := l.findRouters(ctx, ls.selectOn(l, ips))
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(found, onLink)
+	}
+	var first router
+	for _, ip := range ips {
+		if first = found[ip.Unmap()]; first.on != nil {
+			break
+		}
+	}
+	for _, ip := range ips {
+		if _, hasRouter := found[ip.Unmap()]; !hasRouter {
+			found[ip.Unmap()] = first
+		}
+	}
+	return found, nil
+}
+
+// lacksGateway reports whether no route of either family leads through a gateway on the interface.
+func (l *link) lacksGateway() bool {
+	attrs, err := l.readAttrs()
+	return err == nil && len(l.listGateways(attrs.Index, true)) == 0 && len(l.listGateways(attrs.Index, false)) == 0
 }
 
 // findRouters returns, for each of ips, the router whose answers show that this machine hears the segment. That is a
@@ -103,7 +154,7 @@ func (l *link) testGateway(ctx context.Context, gateway netip.Addr, floatingIPs 
 	if mac != nil {
 		var again net.HardwareAddr
 		if again, err = l.probeAddress(ctx, attrs, source, gateway, mac); again != nil {
-			return router{gateway, mac}, nil
+			return router{gateway, mac, l}, nil
 		}
 	}
 	if err == nil || errors.Is(err, unix.ENOBUFS) { // That is how a filter on this machine drops a frame.

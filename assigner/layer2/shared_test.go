@@ -15,13 +15,13 @@ import (
 func newProviderBesideKeepalived(t *testing.T, ip netip.Addr) *Provider {
 	t.Helper()
 	p := newProvider(t, Options{IPs: []netip.Addr{ip}})
-	p.link.keepalivedManages = func(asked netip.Addr) bool { return asked == ip }
+	p.links.main().keepalivedManages = func(asked netip.Addr) bool { return asked == ip }
 	return p
 }
 
 // hasOwnEntry reports whether buoy's entry for ip is on the interface with this index.
 func (p *Provider) hasOwnEntry(index int, ip netip.Addr) bool {
-	found, _ := p.link.findAddress(ip)
+	found, _ := p.links.main().findAddress(ip)
 	return slices.ContainsFunc(found, func(f netlink.Addr) bool { return f.LinkIndex == index && !isForeign(f) })
 }
 
@@ -50,7 +50,7 @@ func TestTakesOverFromKeepalived(t *testing.T) {
 
 				claim(t, p, ip, 1)
 				must(t, p.Release(ctx, ip))
-				if p.hasOwnEntry(loopbackIndex, ip) || !p.link.hasForeignEntry(index, ip) {
+				if p.hasOwnEntry(loopbackIndex, ip) || !p.links.main().hasForeignEntry(index, ip) {
 					t.Error("want only keepalived's entry after a release")
 				}
 
@@ -99,6 +99,6 @@ func TestVacantOnlyIfNobodyElseIsToAddIt(t *testing.T) {
 		want("by hand on "+h.name, false)
 		h.del(t, ip4)
 	}
-	p.link.keepalivedMayAdd = func(netip.Addr) bool { return true }
+	p.links.main().keepalivedMayAdd = func(netip.Addr) bool { return true }
 	want("keepalived is enabled", false)
 }

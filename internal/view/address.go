@@ -38,6 +38,10 @@ type Address struct {
 	Holder   string       `json:"holder"`
 	Instance string       `json:"instance"`
 	State    AddressState `json:"state"`
+	// Interface is the holder's interface for the address, if the holder has other_interfaces. IsUnprobed says that it
+	// is one of those, of which buoy watches only the carrier.
+	Interface  string `json:"interface,omitempty"`
+	IsUnprobed bool   `json:"unprobed,omitempty"`
 	// VerifiedAt is when the cloud last confirmed the holder; null if it never did.
 	VerifiedAt *time.Time `json:"verified_at"`
 	// Term and Since are the term and the time in which the holder got the address.

@@ -55,6 +55,8 @@ func (s Status) addOutlook(f Finding, ip Address, holder Member) Finding {
 	switch {
 	case ip.Moving != nil, ip.MayHaveMoved, s.Paused != nil, s.Raft.Leader == "": // The verdict, or another finding, says what happens.
 		return f
+	case s.lacksCarrier(ip) && s.Next != nil && (!ip.Reach.MoveMayHelp || !s.hasStandbyWithAllCarriers(holder)):
+		return f.AddSentence("No other balancer has a carrier on all interfaces, so the addresses stay")
 	case ip.Wait != nil && ip.Wait.Until != nil:
 		return s.offerTransfer(f.AddSentence("%s", s.describeWait(ip)), ip, ip.Wait.Member)
 	case s.Next == nil:

@@ -2,6 +2,7 @@ package view
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ func (s Status) adviseOnManualAddress() remedy.Advice {
 		return remedy.Advise(". If clients do not follow the address, clear its ARP or neighbour entry on the router")
 	}
 	own, _ := s.Own()
-	isUnaddable := func(ip netip.Addr) bool { return !slices.Contains(s.AddableIPs, ip) }
+	isUnaddable := func(ip netip.Addr) bool { return s.AddableIPs[ip] == "" }
 	if len(missing) == 0 || own.CannotServe() || slices.ContainsFunc(missing, isUnaddable) {
 		return remedy.Advice{}
 	}
@@ -33,29 +34,27 @@ func (s Status) adviseOnManualAddress() remedy.Advice {
 		which = missing[0].String() + ", and then add it"
 	}
 	const format = ". To serve the clients now, make sure that no other machine answers for %s on %s: %s"
-	return remedy.Advise(format, which, s.Self, formatAddCommand(missing, s.Interface))
+	return remedy.Advise(format, which, s.Self, formatAddCommand(missing, s.AddableIPs))
 }
 
-// formatAddCommand returns the shell command that adds ips to an interface. An IPv6 address is deprecated, like that of
-// a claim, so that the machine's own connections do not start from it.
-func formatAddCommand(ips []netip.Addr, device string) remedy.Command {
-	var commands []string
-	for _, isIPv6 := range []bool{false, true} {
-		var prefixes []string
-		for _, ip := range ips {
-			if ip.Is6() == isIPv6 {
-				prefixes = append(prefixes, netip.PrefixFrom(ip, ip.BitLen()).String())
-			}
-		}
-		options := "dev " + device
-		if isIPv6 {
+// formatAddCommand returns the shell command that adds ips to their interfaces. An IPv6 address is deprecated, like
+// that of a claim, so that the machine's own connections do not start from it.
+func formatAddCommand(ips []netip.Addr, interfaces map[netip.Addr]string) remedy.Command {
+	prefixes := map[string][]string{} // by the options that follow the address
+	for _, ip := range ips {
+		options := "dev " + interfaces[ip]
+		if ip.Is6() {
 			options += " preferred_lft 0"
 		}
-		if len(prefixes) == 1 {
-			commands = append(commands, fmt.Sprintf("sudo ip address add %s %s", prefixes[0], options))
-		} else if len(prefixes) > 1 {
+		prefixes[options] = append(prefixes[options], netip.PrefixFrom(ip, ip.BitLen()).String())
+	}
+	var commands []string
+	for _, options := range slices.Sorted(maps.Keys(prefixes)) {
+		if list := prefixes[options]; len(list) == 1 {
+			commands = append(commands, fmt.Sprintf("sudo ip address add %s %s", list[0], options))
+		} else {
 			const loop = "for ip in %s; do sudo ip address add $ip %s; done"
-			commands = append(commands, fmt.Sprintf(loop, strings.Join(prefixes, " "), options))
+			commands = append(commands, fmt.Sprintf(loop, strings.Join(list, " "), options))
 		}
 	}
 	return remedy.Command(strings.Join(commands, "; "))

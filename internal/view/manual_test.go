@@ -23,6 +23,10 @@ func TestStatusOffersToAddTheAddress(t *testing.T) {
 			want: "for ip in 192.0.2.1/32 192.0.2.2/32; do sudo ip address add $ip dev eth1; done; " +
 				"sudo ip address add 2001:db8::1/128 dev eth1 preferred_lft 0",
 		},
+		"two interfaces": {
+			ips: "192.0.2.1 10.0.1.1", change: func(s *view.Status) { s.AddableIPs[s.Addresses[1].IP] = "eth2" },
+			want: "sudo ip address add 192.0.2.1/32 dev eth1; sudo ip address add 10.0.1.1/32 dev eth2",
+		},
 		"one is kept": {
 			ips: "192.0.2.1 192.0.2.2", change: func(s *view.Status) { s.Addresses[0].Kept = true },
 			want: "sudo ip address add 192.0.2.2/32 dev eth1",
@@ -31,10 +35,10 @@ func TestStatusOffersToAddTheAddress(t *testing.T) {
 		"lb1 has failed":       {ips: "192.0.2.1", change: func(s *view.Status) { s.Members[0].State = view.StateFault }},
 	} {
 		f := withLostHolder(func(s *view.Status) {
-			s.Members[0].Provider, s.Interface, s.Addresses = "layer2", "eth1", nil
+			s.Members[0].Provider, s.AddableIPs, s.Addresses = "layer2", map[netip.Addr]string{}, nil
 			for ip := range strings.FieldsSeq(tc.ips) {
 				s.Addresses = append(s.Addresses, view.Address{IP: netip.MustParseAddr(ip), Holder: "lb2"})
-				s.AddableIPs = append(s.AddableIPs, netip.MustParseAddr(ip))
+				s.AddableIPs[netip.MustParseAddr(ip)] = "eth1"
 			}
 			if tc.change != nil {
 				tc.change(s)

@@ -33,10 +33,14 @@ func (s Status) missingClientsFindings(problems []Finding) (found []Finding) {
 		if ip.IP.Is6() {
 			entry, rules = "neighbour", remedy.Command("ip -6 rule")
 		}
-		const advice = "try the site: one request from outside ends this warning. If it fails, check the router's %s " +
+		origin := "from outside"
+		if ip.IsUnprobed {
+			origin = "from the network of " + ip.Interface
+		}
+		const advice = "try the site: one request %s ends this warning. If it fails, check the router's %s " +
 			"entry for the address, and the routing rules for the answers on %s: %s"
 		found = append(found, NewFinding(ClientsMissing, fact).Because("not followed", ip.IP).
-			Advise(advice, entry, ip.Holder, rules).About(ip.Holder).At(ip.IP))
+			Advise(advice, origin, entry, ip.Holder, rules).About(ip.Holder).At(ip.IP))
 	}
 	return found
 }

@@ -32,12 +32,13 @@ func (a Addition) Compare(c *Config) (isSet, isEqual bool) {
 func (a Addition) AppliesToWitness() bool { return !slices.Contains(balancerKeys, a.path[0]) }
 
 // findAdditions returns the values in edited that packaged lacks, or that differ there. Both are the mappings at path.
-// The timers count as one value, and so does each check but the template's own, because their keys depend on one
-// another.
+// The timers count as one value, and so do other_interfaces and each check but the template's own, because their keys
+// depend on one another.
 func findAdditions(path []string, edited, packaged mapping) (found []Addition) {
 	for _, p := range edited {
 		at := append(slices.Clip(path), p.key)
-		isWhole := p.key == "timing" || (len(at) == 2 && at[0] == "checks" && p.key != haproxyCheckKey)
+		isWhole := p.key == "timing" || p.key == "other_interfaces" ||
+			(len(at) == 2 && at[0] == "checks" && p.key != haproxyCheckKey)
 		inner, isMapping := p.value.(mapping)
 		isBareProvider := len(at) == 2 && at[0] == "provider" && len(inner) == 0
 		if isBareProvider && packaged.findKey(p.key) < 0 {

@@ -141,6 +141,7 @@ func (p Provider) listSettings() []setting {
 	case p.Layer2 != nil:
 		keys = []setting{
 			{"interface", p.Layer2.Interface, needsRestart},
+			{"other_interfaces", p.Layer2.OtherInterfaces, needsRestart},
 			{"keep_without_majority", p.Layer2.KeepWithoutMajority, needsRestart},
 		}
 	default:

@@ -52,6 +52,8 @@ func alter(t *testing.T, name string, v reflect.Value) {
 		v.SetBool(!v.Bool())
 	case reflect.Slice:
 		v.Set(reflect.Append(v, reflect.Zero(v.Type().Elem())))
+	case reflect.Map:
+		v.Set(reflect.ValueOf(map[netip.Addr]string{netip.MustParseAddr("192.0.2.1"): "eth2"}))
 	case reflect.Struct:
 		v.Set(reflect.ValueOf(netip.MustParseAddrPort("192.0.2.1:1")))
 	default:

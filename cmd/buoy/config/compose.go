@@ -68,6 +68,35 @@ func AddKeepWithoutMajority(shared string) string {
 	return top.withKey("provider", provider.withKey("layer2", keys)).String()
 }
 
+// RenameInterfaces returns the text that [Config.Share] has returned, with the names that the interfaces have in own,
+// the configuration of the machine that gets the text. It returns shared as it is unless both have other_interfaces,
+// and divide the same addresses in the same way.
+func RenameInterfaces(shared string, own *Config) string {
+	text, err := Compose(shared, MachineSettings{Node: own.Node})
+	if err != nil || !own.HasOtherInterfaces() {
+		return shared
+	}
+	cluster, _ := Parse("", []byte(text)) // Compose has validated the text.
+	interfaces, ownInterfaces := cluster.ListInterfaces(), own.ListInterfaces()
+	if len(interfaces) != len(ownInterfaces) {
+		return shared
+	}
+	top := buildTree(new(document).parseYAML([]byte(shared))).(mapping)
+	others := mapping{}
+	for i, iface := range interfaces {
+		at := slices.IndexFunc(ownInterfaces, iface.hasSameIPs)
+		if at < 0 {
+			return shared
+		}
+		if name := ownInterfaces[at].Name; i == 0 {
+			top = top.withValue([]string{"provider", "layer2", "interface"}, name)
+		} else {
+			others = append(others, pair{name, top.findValue("provider", "layer2", "other_interfaces", iface.Name)})
+		}
+	}
+	return top.withValue([]string{"provider", "layer2", "other_interfaces"}, others).String()
+}
+
 // buildNodeSection returns the keys of the section "node" whose values differ from the defaults.
 func (m MachineSettings) buildNodeSection() mapping {
 	n, keys := m.Node, mapping{}

@@ -122,7 +122,9 @@ type Command struct {
 
 // Layer2 configures the provider that adds the addresses to an interface of this machine.
 type Layer2 struct {
-	Interface           string // 1..15 bytes
+	Interface string // 1..15 bytes
+	// OtherInterfaces has the interface of each floating IP that is not on Interface. It is nil if there is none.
+	OtherInterfaces     map[netip.Addr]string
 	KeepWithoutMajority bool
 }
 
@@ -218,8 +220,8 @@ func Parse(name string, data []byte) (*Config, error) {
 }
 
 // Digest returns a short hash of the settings that members must have in common: cluster, timing, floating IPs, spread,
-// kind of provider and verify interval. A witness's digest ("w-...") covers only cluster and timing, so it is comparable
-// only with the digests of other witnesses.
+// kind of provider, verify interval, and which addresses share one of other_interfaces. A witness's digest ("w-...")
+// covers only cluster and timing, so it is comparable only with the digests of other witnesses.
 func (c *Config) Digest() string {
 	prefix, shared := "", fmt.Sprintf("%q %v", c.Cluster, c.Timing)
 	if c.Node.Role == RoleWitness {
@@ -229,6 +231,9 @@ func (c *Config) Digest() string {
 		shared += fmt.Sprintf(" %v %s %v", ips, c.Provider.Kind, c.Provider.VerifyInterval)
 		if c.Spread {
 			shared += " spread"
+		}
+		if groups := c.groupOtherIPs(); groups != nil {
+			shared += fmt.Sprint(" ", groups)
 		}
 	}
 	sum := sha256.Sum256([]byte(shared))

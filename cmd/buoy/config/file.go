@@ -223,6 +223,12 @@ func (s *section) readPriorityAndPreemption(c *Config) {
 	}
 }
 
+// AdviceOnActiveActive says how to migrate from a keepalived that prefers a different balancer for each address, if the
+// provider keeps all addresses on one machine.
+const AdviceOnActiveActive = "prefer the same balancer in every instance, with the same priority and preemption, " +
+	"reload keepalived, check that this balancer has all addresses, and migrate as usual: " +
+	"/usr/share/doc/buoy/docs/from-keepalived.md#active-active"
+
 // validateFloatingIPs requires that the provider can keep the addresses on one machine or, with spread, share them among
 // the balancers.
 func (s *section) validateFloatingIPs(c *Config) {
@@ -237,8 +243,14 @@ func (s *section) validateFloatingIPs(c *Config) {
 		s.addProblem(findPosition(s.entries["floating_ips"].value), "floating_ips: found %d IPv4 and %d IPv6 addresses; allowed with provider %s: at most one of each, since %s cannot hold two; to share more among the balancers, set spread: true", v4, v6, cloud.Name, cloud.NounWithArticle())
 	case !c.Spread:
 		return // The remaining rules concern spread.
-	case c.Provider.Command != nil || c.Provider.Layer2 != nil:
-		s.addProblem(s.findKeyPosition("spread"), "spread: found true; allowed with provider %s: false, since the leader holds all addresses there; remove it, or give each address a cluster of its own", c.Provider.Kind)
+	case c.Provider.Layer2 != nil:
+		s.addProblem(s.findKeyPosition("spread"), "spread: found true; allowed with provider layer2: false, "+
+			"since the leader holds all addresses there; remove it, so that one cluster has all addresses. "+
+			"If keepalived prefers a different balancer for each address, %s. "+
+			"Or give each address a cluster of its own", AdviceOnActiveActive)
+	case c.Provider.Command != nil:
+		s.addProblem(s.findKeyPosition("spread"), "spread: found true; allowed with provider command: false, "+
+			"since the leader holds all addresses there; remove it, or give each address a cluster of its own")
 	case len(c.FloatingIPs) == 1:
 		s.addWarning(s.findKeyPosition("spread"), "", "spread has no effect with one address in floating_ips")
 	}

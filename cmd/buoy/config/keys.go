@@ -44,6 +44,8 @@ func (s *section) addNotMappingProblem() {
 	allowed := "a mapping (key: value); keys: " + strings.Join(s.knownKeys, ", ")
 	if text, _ := asString(s.nonMapping); slices.Contains(s.knownKeys, text) {
 		allowed = "a mapping, such as {" + text + ": }"
+	} else if s.mappingExample != "" {
+		allowed = "a mapping, such as " + s.mappingExample
 	}
 	s.addProblem(findPosition(s.nonMapping), "%s: found %s; allowed: %s", s.path, describeNode(s.nonMapping), allowed)
 }

@@ -15,11 +15,13 @@ type section struct {
 	path       string          // such as "checks[0].haproxy"; empty at the top level
 	start      *token.Position // the position of problems with absent keys
 	nonMapping ast.Node        // the value, if it is not a mapping
-	entries    map[string]entry
-	keysInFile []string // keys in the order of the file
-	knownKeys  []string // keys that the read methods have looked up
-	required   []requirement
-	kinds      []string // exactly one of these keys is required
+	// mappingExample is shown for nonMapping if the operator chooses the keys.
+	mappingExample string
+	entries        map[string]entry
+	keysInFile     []string // keys in the order of the file
+	knownKeys      []string // keys that the read methods have looked up
+	required       []requirement
+	kinds          []string // exactly one of these keys is required
 }
 
 // requirement is a key that must have a value, and the description of that value for the error.

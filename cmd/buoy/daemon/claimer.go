@@ -12,6 +12,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster"
 	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/api"
 )
 
@@ -37,11 +38,30 @@ func newGuard(p assigner.Provider, cfg config.Provider) cluster.Guard {
 	return nil
 }
 
+// describeInterfaces returns the interfaces of p, which cfg has configured, or nil without other_interfaces.
+func describeInterfaces(p assigner.Provider, cfg config.Provider) *fsm.Interfaces {
+	segment, isLayer2 := p.(*layer2.Provider)
+	if !isLayer2 || cfg.Layer2.OtherInterfaces == nil {
+		return nil
+	}
+	return &fsm.Interfaces{
+		Main: cfg.Layer2.Interface, Others: cfg.Layer2.OtherInterfaces, OtherMACs: segment.ListOtherMACs(),
+	}
+}
+
 // claimingNode is the daemon's wiring.Node. The provider gets it before the cluster node is opened.
 type claimingNode struct{ parts *parts }
 
 // NoteLapse needs the cluster node, but only a claim of that node can lapse.
 func (c claimingNode) NoteLapse(ip netip.Addr, term uint64) { c.parts.node.NoteLapse(ip, term) }
+
+// InstanceOf asks the cluster node. While the daemon starts, it knows no member.
+func (c claimingNode) InstanceOf(mac string) string {
+	if node := c.parts.node; node != nil {
+		return node.InstanceOf(mac)
+	}
+	return mac
+}
 
 // IsMember asks the cluster node or, while the daemon starts, the data directory.
 func (c claimingNode) IsMember() bool {

@@ -67,7 +67,7 @@ func (a nodeAPI) completeOwnView(ctx context.Context, own *view.Status) {
 			own.AssignCommand = shell.asRoot() + formatProgram(os.Args, config) + " assign"
 		}
 		if segment, isLayer2 := a.holders.provider.(*layer2.Provider); isLayer2 && !isElecting {
-			own.Interface, own.AddableIPs = segment.Interface(), segment.ListAddable()
+			own.AddableIPs = segment.FindAddable()
 		}
 	}
 	own.Diagnose()

@@ -9,22 +9,29 @@ import (
 	"github.com/buoy-lb/buoy/assigner/layer2"
 	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
-// examineLayer2 examines whether the interface can carry the floating IPs, and whether keep_without_majority can work.
+// examineLayer2 examines whether each interface can carry the floating IPs, and whether keep_without_majority can work.
 func (d *doctor) examineLayer2() []Finding {
-	check, settings := d.Config.Provider.Kind, d.Config.Provider.Layer2
-	options := layer2.Options{Interface: settings.Interface, IPs: d.Config.FloatingIPs, IsMember: d.isMember}
+	check, options := d.Config.Provider.Kind, wiring.Layer2Options(d.Config)
+	options.IsMember = d.isMember
 	if err := layer2.Check(options); err != nil {
 		return []Finding{newProblemFromError(check, err, "compare with: \"ip -brief address\"")}
 	}
-	if err := layer2.CheckCarrier(settings.Interface); err != nil {
-		fact, advice := remedy.Split(err)
-		return []Finding{newWarning(check, advice, "%s", fact)} // No router can answer either.
+	var found []Finding
+	lacksCarrier := false
+	for _, iface := range d.Config.ListInterfaces() {
+		if err := layer2.CheckCarrier(iface.Name); err != nil {
+			fact, advice := remedy.Split(err)
+			found, lacksCarrier = append(found, newWarning(check, advice, "%s", fact)), true
+		} else {
+			found = append(found, newOK(check, "interface %s can carry %v", iface.Name, iface.IPs))
+		}
 	}
-	found := []Finding{newOK(check, "interface %s can carry %v", settings.Interface, d.Config.FloatingIPs)}
 	switch err := d.AsRoot.CannotKeep; {
+	case lacksCarrier: // No router can answer either.
 	case errors.Is(err, os.ErrPermission):
 		return append(found, newSkipped(check, "only root can test the router for keep_without_majority"))
 	case err != nil:
@@ -52,5 +59,5 @@ func checkKeeping(ctx context.Context, cfg *config.Config) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, examinationTimeout)
 	defer cancel()
-	return layer2.CheckRouters(ctx, layer2.Options{Interface: settings.Interface, IPs: cfg.FloatingIPs})
+	return layer2.CheckRouters(ctx, wiring.Layer2Options(cfg))
 }

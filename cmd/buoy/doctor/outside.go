@@ -73,6 +73,9 @@ func examineProbes(s view.Status) (found []Finding) {
 		}
 		isWarmingUp := ip.Since == nil || s.Time.Sub(*ip.Since) < probeWarmup || len(s.Members) == 1 || awaitsAddress
 		switch {
+		case ip.IsUnprobed:
+			const fact = "%s is not probed: buoy watches the carrier of %s"
+			found = append(found, newOK(outsideCheck, fact, ip.IP, ip.Interface))
 		case s.Pair && !isReachedByMembers(ip) && slices.ContainsFunc(s.Problems, func(f view.Finding) bool { return f.Code == view.PairBlind }):
 			continue // The daemon's finding says it.
 		case s.Pair && !isWarmingUp && len(idle) == 0 && !isReachedByMembers(ip):

@@ -42,7 +42,8 @@ func (d *doctor) describeStepsToCheck(ctx context.Context, process proc.Process)
 	}
 	plan := haproxy.ProposeToShow(haproxycfg.Host{
 		Private: d.Config.Node.Advertise.Addr(), LocalAddrs: localAddrs, Ports: d.Config.Ports, SocketDir: haproxycfg.FindSocketDir(),
-		CanOpenSocket: func(socket string) bool { return unix.Access(socket, unix.W_OK) == nil },
+		OnOtherInterfaces: d.Config.ListOtherIPs(),
+		CanOpenSocket:     func(socket string) bool { return unix.Access(socket, unix.W_OK) == nil },
 	})
 	if len(plan.Ports) == 0 {
 		return ""

@@ -78,3 +78,23 @@ func TestDescribePorts(t *testing.T) {
 		}
 	}
 }
+
+func TestNoBindIsCopiedBetweenInsideAndOutside(t *testing.T) {
+	outside, inside := netip.MustParseAddr("198.51.100.100"), netip.MustParseAddr("10.115.0.100")
+	h := host
+	h.LocalAddrs, h.OnOtherInterfaces = []netip.Addr{outside, inside}, []netip.Addr{inside}
+	const database = "listen db\n  mode tcp\n  bind 10.115.0.100:3306\n  server one 10.0.0.1:3306\n"
+	p := configured(common + "frontend www\n  bind 198.51.100.100:80\n  default_backend app\n" + database).Propose(h)
+	for _, line := range p.Added {
+		if strings.Contains(line.Text, ":3306") || strings.Contains(line.Text, inside.String()) {
+			t.Errorf("the plan adds %q", line.Text)
+		}
+	}
+	if !slices.Equal(p.Ports, []uint16{80, 3306}) {
+		t.Errorf("ports %v", p.Ports)
+	}
+	p = configured(common + database).Propose(h)
+	if strings.Contains(p.String(), outside.String()) || p.Monitor == "" {
+		t.Errorf("with only the inside service:\n%s", describe(p))
+	}
+}

@@ -26,6 +26,11 @@ func Configuration(w io.Writer, path string, c *config.Config) {
 	printRow("node", "%s of cluster %s, %s, at %s", c.Node.ID, c.Cluster, c.Node.Role, c.Node.Advertise)
 	if c.Node.Role == config.RoleBalancer {
 		printRow("addresses", "%v, provider %s, verified every %v", c.FloatingIPs, c.Provider.Kind, c.Provider.VerifyInterval)
+		if c.HasOtherInterfaces() {
+			for _, iface := range c.ListInterfaces() {
+				printRow("interface", "%s: %v", iface.Name, iface.IPs)
+			}
+		}
 		if ports := describePorts(c); ports != "" {
 			printRow("ports", "%s", ports)
 		}

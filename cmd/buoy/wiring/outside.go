@@ -24,7 +24,7 @@ func OutsideOptions(c *config.Config, n outside.Network) *outside.Options {
 	o := &outside.Options{Network: n, Settings: OutsideSettings(c)}
 	switch {
 	case c.Provider.Layer2 != nil:
-		o.Carrying = outside.CarriedByBuoy
+		o.Carrying, o.HasCarrier = outside.CarriedByBuoy, network.HasCarrier
 	case c.Provider.Command != nil:
 		o.Carrying = outside.CarriedByProgram
 	}
