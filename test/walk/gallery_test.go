@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"text/tabwriter"
@@ -15,6 +16,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/testutil"
@@ -55,6 +57,12 @@ func (m *machine) printAll() string {
 	status := m.completeOwnView(own)
 	if own.LeaderID != "" {
 		status = m.status().SeenFrom(own)
+	}
+	if len(m.ips) > 1 { // Chance decides which address arrives first, so only the moves of one are shown.
+		isOther := func(move fsm.Transition) bool { return move.IP != m.ips[0] }
+		own.History = slices.DeleteFunc(slices.Clone(own.History), isOther)
+		moves := own.MovesWithCauses()
+		status.LastTransition = &moves[len(moves)-1]
 	}
 	var sent view.Status // The command gets only the JSON.
 	encoded, err := json.Marshal(status)

@@ -44,7 +44,7 @@ func allHistories() []history {
 func playedHistories() []history {
 	return slices.Concat(allHistories(), recoveries, witnessRecoveries, slowDisks, poorMachines, clientPaths, standbys, stayingHistories,
 		keepingHistories, restartWarnings, lossWarnings, differentTimers, stoppedHolders, uncheckedHistories,
-		returningCarriers(), failedClaims, consoleMoves, manualAddresses, manyAddresses)
+		returningCarriers(), failedClaims, consoleMoves, manualAddresses, manyAddresses, severalInterfaces)
 }
 
 // TestHistories plays each history on its first shape. The quick suite has only the most ordinary failovers.

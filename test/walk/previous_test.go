@@ -37,6 +37,8 @@ func setGuard(cfg *cluster.Config, guard host.Guard) {
 }
 
 func setManual(*cluster.Config, host.Machine) {}
+
+func setInterfaces(*cluster.Config, host.Machine) {}
 `
 
 // TestSimBesideThePreviousRelease wants a cluster of two releases neither to fight, nor to lose a failover that the previous release

@@ -139,6 +139,9 @@ func (m *machine) outsideOptions() outside.Options {
 	switch m.provider {
 	case layer2:
 		o.Carrying = outside.CarriedByBuoy
+		o.HasCarrier = func(name string) bool {
+			return m.checkLocked(func() bool { return m.hasCarrierFor(map[string]netip.Addr{"eth2": insideIP}[name]) })
+		}
 	case aws:
 		o.ReadPublicAddress = func(context.Context) (address netip.Addr, _ error) {
 			m.locked(func() { address = m.publicAddress() })
@@ -310,7 +313,12 @@ func (m *machine) hasBusyOldConnection() bool {
 func (n publicNetwork) listConnections(local netip.Addr) map[uint64]bool {
 	connections := map[uint64]bool{0: true}
 	n.locked(func() {
-		if ip, _ := n.floatingBehind(local); n.holderOf(ip) != n.machine || !n.isReachedByClients() {
+		ip, _ := n.floatingBehind(local)
+		isReached := n.isReachedByClients()
+		if ip == insideIP {
+			isReached = !n.noInsideCarrier
+		}
+		if n.holderOf(ip) != n.machine || !isReached {
 			return
 		}
 		n.arrivals++

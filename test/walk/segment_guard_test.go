@@ -55,7 +55,7 @@ func (m *machine) keeps(ip netip.Addr) bool { return m.cloud.carried[carriedAddr
 // announce makes the machines that only keep ip, and hear this one, give it up. The caller has the lock.
 func (m *machine) announce(ip netip.Addr) {
 	for _, other := range m.machines {
-		if other.keeps(ip) && other.daemon != nil && other.isPlugged() && m.isPlugged() {
+		if other.keeps(ip) && other.daemon != nil && other.hears(m, ip) {
 			delete(m.cloud.carried, carriedAddress{other, ip})
 		}
 	}

@@ -18,6 +18,7 @@ type carriedAddress struct {
 // carriedClaim is the claim through which a machine carries an address.
 type carriedClaim struct {
 	term   uint64
+	at     time.Time
 	isKept bool // the term has ended: see guard
 	// isManual says that there is no claim, and that an operator has added the address.
 	isManual bool
@@ -32,11 +33,19 @@ func (m *machine) carries(ip netip.Addr) bool {
 // findOtherCarrier returns another machine that answers this one for ip, or nil. The caller has the lock.
 func (m *machine) findOtherCarrier(ip netip.Addr) (found *machine) {
 	for _, other := range m.machines {
-		if other != m && other.carries(ip) && other.isPlugged() && m.isPlugged() {
+		if other != m && other.carries(ip) && other.hears(m, ip) {
 			found = other
 		}
 	}
 	return found
+}
+
+// hears reports whether both machines are on the segment of ip. The caller has the lock.
+func (m *machine) hears(other *machine, ip netip.Addr) bool {
+	if ip == insideIP {
+		return !m.off && !other.off && m.hasCarrierFor(ip) && other.hasCarrierFor(ip)
+	}
+	return m.isPlugged() && other.isPlugged()
 }
 
 // dropCarriedSoon lets the kernel remove the addresses that the daemon no longer renews. The caller has the lock.
@@ -65,8 +74,8 @@ func (s segment) Self(context.Context) (string, error) { return s.member.Instanc
 
 // Holder asks the segment who answers for ip.
 func (s segment) Holder(ctx context.Context, ip netip.Addr) (h assigner.Holding, err error) {
-	if err := s.checkCarrier(); err != nil {
-		return h, err
+	if err := s.checkCarrier(ip); err != nil {
+		return s.findHolderWithoutProbe(ctx, ip, err)
 	}
 	err = clock.Sleep(ctx, 150*time.Millisecond)
 	s.locked(func() {
@@ -85,8 +94,22 @@ func (s segment) Holder(ctx context.Context, ip netip.Addr) (h assigner.Holding,
 	return h, err
 }
 
+// findHolderWithoutProbe is like the method of package layer2.
+func (s segment) findHolderWithoutProbe(ctx context.Context, ip netip.Addr, err error) (h assigner.Holding, _ error) {
+	s.locked(func() {
+		switch {
+		case assigner.IsRoutine(ctx) || !s.awaitsCarrier(ip):
+		case !s.carries(ip) || s.keeps(ip):
+			err = nil
+		case time.Since(s.cloud.carried[carriedAddress{s.machine, ip}].at) < 3*time.Second:
+			h.Instance, err = s.member.Instance, nil
+		}
+	})
+	return h, err
+}
+
 func (s segment) Claim(ctx context.Context, ip netip.Addr, _ string, check func() error) (string, error) {
-	if err := s.SelfTest(ctx, ip); err != nil {
+	if err := s.SelfTest(ctx, ip); err != nil && !s.checkLocked(func() bool { return s.awaitsCarrier(ip) }) {
 		return "", err
 	}
 	if s.takeFailingClaim(ip) {
@@ -102,7 +125,7 @@ func (s segment) Claim(ctx context.Context, ip netip.Addr, _ string, check func(
 		if s.cloud.carried == nil {
 			s.cloud.carried = map[carriedAddress]carriedClaim{}
 		}
-		s.cloud.carried[carriedAddress{s.machine, ip}] = carriedClaim{term: assigner.Epoch(ctx)}
+		s.cloud.carried[carriedAddress{s.machine, ip}] = carriedClaim{term: assigner.Epoch(ctx), at: time.Now()}
 		s.announce(ip)
 		s.recordMove(ip, s.machine, 0)
 	})
@@ -125,21 +148,23 @@ func (s segment) SelfTest(_ context.Context, ip netip.Addr) error {
 	if s.checkLocked(func() bool { return s.unclaimable == ip }) {
 		return assigner.Errorf(assigner.Own, "interface eth0 cannot take %s", ip)
 	}
-	return s.checkCarrier()
+	return s.checkCarrier(ip)
 }
 
-// checkCarrier returns the error with which package layer2 refuses all work on an interface without a carrier.
-func (s segment) checkCarrier() error {
-	if s.checkLocked(func() bool { return s.public == noCarrier }) {
-		return assigner.Errorf(assigner.Own, "interface eth0 has no carrier")
-	}
-	return nil
+// checkCarrier returns the error with which package layer2 refuses work on an interface without a carrier.
+func (s segment) checkCarrier(ip netip.Addr) (err error) {
+	s.locked(func() {
+		if name, hasCarrier := s.nameInterface(ip); !hasCarrier {
+			err = assigner.Errorf(assigner.Own, "interface %s has no carrier", name)
+		}
+	})
+	return err
 }
 
 func (s segment) Hint(context.Context) (held []netip.Addr, _ error) {
 	s.locked(func() {
 		for _, ip := range s.ips {
-			if s.carries(ip) && !s.hasByHand(ip) && s.public != noCarrier {
+			if s.carries(ip) && !s.hasByHand(ip) && s.hasCarrierFor(ip) {
 				held = append(held, ip)
 			}
 		}
@@ -173,7 +198,7 @@ func (m *machine) addByHand(ips ...netip.Addr) {
 func (s segment) ListManual() (manual []netip.Addr) {
 	s.locked(func() {
 		for _, ip := range s.ips {
-			if s.hasByHand(ip) && s.public != noCarrier {
+			if s.hasByHand(ip) && s.hasCarrierFor(ip) {
 				manual = append(manual, ip)
 			}
 		}

@@ -55,6 +55,7 @@ func Start(m host.Machine) (host.Daemon, error) {
 		setGuard(&cfg, m.Guard)
 	}
 	setManual(&cfg, m)
+	setInterfaces(&cfg, m)
 	cfg.Compare = func(ctx context.Context, ip, _ netip.Addr, _ []uint16) placement.Round {
 		return convert[placement.Round](m.Compare(ctx, ip))
 	}

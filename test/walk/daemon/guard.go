@@ -13,3 +13,8 @@ func setGuard(cfg *cluster.Config, guard host.Guard) { cfg.Guard = guard }
 func setManual(cfg *cluster.Config, m host.Machine) {
 	cfg.Manual, _ = m.Provider.(cluster.ManualAddresses)
 }
+
+// setInterfaces tells the node about its interfaces, if it has several.
+func setInterfaces(cfg *cluster.Config, m host.Machine) {
+	cfg.Interfaces, cfg.Outside.HasCarrier = m.Interfaces, m.Outside.HasCarrier
+}

@@ -58,6 +58,8 @@ type Machine struct {
 	SelfTestProvesWrite bool
 	// Guard is nil unless the machine has keep_without_majority.
 	Guard Guard
+	// Interfaces is nil unless the machine has other_interfaces.
+	Interfaces *fsm.Interfaces
 
 	Disk *Disk
 	// AwaitWrite takes as long as one write to the disk.
