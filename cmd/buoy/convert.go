@@ -26,7 +26,7 @@ Exit status 1: there is nothing to convert. 2: the file cannot be read or parsed
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Host == "" {
-				o.Address = findPrivateAddress
+				o.Address, o.RouteInterface = findPrivateAddress, network.FindRouteInterface()
 			}
 			r, err := keepalived.Convert(args[0], o)
 			if err != nil {

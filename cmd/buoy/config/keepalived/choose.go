@@ -43,14 +43,15 @@ func (u unit) readAll(keywords ...string) (found []*statement) {
 func (u unit) readLast(keywords ...string) *statement { return lastStatement(u.readAll(keywords...)) }
 
 // formatTracked returns what the unit tracks, as a text by which two units can be compared. It leaves out defaults that
-// are written out, and marks no tracked line as read.
-func (u unit) formatTracked() string {
+// are written out, and the tracking of moot, which are interfaces. It marks no tracked line as read.
+func (u unit) formatTracked(moot []string) string {
 	var all []string
 	for _, s := range u.listSections() {
 		for _, n := range s.inner {
 			for _, line := range n.inner {
-				isOwn := n.words[0] == "track_interface" && line.words[0] == s.readLast("interface").arg(1)
-				if strings.HasPrefix(n.words[0], "track_") && !isOwn {
+				isOwn := line.words[0] == s.readLast("interface").arg(1)
+				isMoot := n.words[0] == "track_interface" && (isOwn || slices.Contains(moot, line.words[0]))
+				if strings.HasPrefix(n.words[0], "track_") && !isMoot {
 					all = append(all, strings.TrimSuffix(strings.Join(line.words, " "), " weight 0"))
 				}
 			}
@@ -128,12 +129,12 @@ func (c *conversion) chooseUnits(name string) error {
 		chosen = chosen[i : i+1]
 	}
 	c.mergedUnits = chosen
+	interfaces := c.listSpannedInterfaces(chosen)
+	c.spansInterfaces = interfaces != nil
+	if err := c.refuseDifferences(chosen, interfaces); err != nil {
+		return err
+	}
 	for _, u := range chosen {
-		what := c.describeDifference(chosen[0], u)
-		if what != "" {
-			return vrrpconf.Position{File: c.path}.Errorf("found instances that differ in %s, %s: they may be on different machines, so each is a cluster of its own; choose one with --instance NAME",
-				what, joinUnits(chosen, func(u unit) string { return fmt.Sprintf("%s (%d)", u.name(), c.readPriority(u)) }))
-		}
 		c.prioritiesDiffer = c.prioritiesDiffer || c.readPriority(u) != c.readPriority(chosen[0])
 		c.groups = append(c.groups, u.groups...)
 		c.members = append(c.members, u.members...)
@@ -144,34 +145,99 @@ func (c *conversion) chooseUnits(name string) error {
 	return nil
 }
 
-// describeDifference returns the difference that keeps two units from being one cluster, or "" if they can be merged.
-// Different priorities do not matter with a cloud, where the balancers can share the addresses.
-func (c *conversion) describeDifference(a, b unit) string {
-	movedBy := func(u unit) string {
+// listSpannedInterfaces returns the interfaces of the units' addresses, if there are several, and if the provider
+// layer2 can take all units. Otherwise it returns nil. Addresses on several interfaces are a sign of an own network, so
+// a program speaks against layer2 only if it shows signs of moving an address.
+func (c *conversion) listSpannedInterfaces(units []unit) (interfaces []string) {
+	for _, u := range units {
 		virtual := c.readVirtualAddresses(u)
-		moving := findMovers(u.readMasterPrograms(), virtual)
-		switch {
-		case len(moving) == 0 && len(virtual) > 0:
-			return virtual[0].iface
-		case len(moving) == 0:
-			return c.readInterface(u.members[0])
-		case clouds.Of(moving[0].detectAPI()).APIURL != "":
-			return moving[0].detectAPI()
+		isMoved := slices.ContainsFunc(findMovers(u.readMasterPrograms(), virtual), program.seemsToMove)
+		if len(virtual) == 0 || virtual[0].isLocal() || isMoved {
+			return nil
 		}
-		return strings.Join(moving[0].buildClaimCommand(append(listIPs(virtual), vrrpconf.ListArgumentIPs(moving[0].argv)...)), " ")
+		for _, a := range virtual {
+			if a.iface != "" && !a.isLocal() && !slices.Contains(interfaces, a.iface) {
+				interfaces = append(interfaces, a.iface)
+			}
+		}
 	}
+	if len(interfaces) < 2 {
+		return nil
+	}
+	return interfaces
+}
+
+// The differences between instances that an active-active site has.
+const (
+	differentPriority   = "priority"
+	differentPreemption = "preemption"
+)
+
+// refuseDifferences returns an error if the units cannot be one cluster. interfaces is the result of
+// listSpannedInterfaces.
+func (c *conversion) refuseDifferences(units []unit, interfaces []string) error {
+	refuse := func(what, advice string) error {
+		names := joinUnits(units, func(u unit) string { return fmt.Sprintf("%s (%d)", u.name(), c.readPriority(u)) })
+		const format = "found instances that differ in %s, %s: %s is a cluster of its own; " +
+			"choose one with --instance NAME"
+		return vrrpconf.Position{File: c.path}.Errorf(format, what, names, advice)
+	}
+	var refusal error // for an active-active site. Its advice would be in vain beside any other difference.
+	for _, u := range units {
+		what := c.describeDifference(units[0], u, interfaces)
+		switch {
+		case what == differentPriority, what == differentPreemption && c.isActiveActive(units[0], u, interfaces):
+			refusal = refuse(what, "one cluster keeps all addresses on one balancer. For that, "+
+				config.AdviceOnActiveActive+". Otherwise each instance")
+		case what != "":
+			return refuse(what, "they may be on different machines, so each")
+		}
+	}
+	return refusal
+}
+
+// describeDifference returns the difference that keeps two units from being one cluster, or "" if they can be merged.
+// Different priorities do not matter with a cloud, where the balancers can share the addresses. If there are
+// interfaces, it does not matter which of them a unit uses or tracks.
+func (c *conversion) describeDifference(a, b unit, interfaces []string) string {
 	delay := func(u unit) time.Duration { return c.readSeconds(u.readLast("preempt_delay"), 0, 1000) }
-	switch by := movedBy(a); {
-	case a.formatTracked() != b.formatTracked():
+	switch {
+	case a.formatTracked(interfaces) != b.formatTracked(interfaces):
 		return "their checks"
 	case a.allowsPreemption() != b.allowsPreemption() || delay(a) != delay(b):
-		return "preemption"
-	case by != movedBy(b):
+		return differentPreemption
+	case c.describeMover(a, interfaces) != c.describeMover(b, interfaces):
 		return "what moves the addresses"
-	case c.readPriority(a) != c.readPriority(b) && clouds.Of(by).APIURL == "":
-		return "priority"
+	case c.isActiveActive(a, b, interfaces):
+		return differentPriority
 	}
 	return ""
+}
+
+// isActiveActive reports whether two units prefer different balancers, and have a common provider that lacks `spread`.
+func (c *conversion) isActiveActive(a, b unit, interfaces []string) bool {
+	mover := c.describeMover(a, interfaces)
+	return c.readPriority(a) != c.readPriority(b) && mover == c.describeMover(b, interfaces) &&
+		clouds.Of(mover).APIURL == ""
+}
+
+// describeMover returns what moves the addresses of u, as a text by which two units can be compared: an interface, a
+// cloud or a command. It returns "" if there are interfaces, since layer2 then moves all addresses.
+func (c *conversion) describeMover(u unit, interfaces []string) string {
+	virtual := c.readVirtualAddresses(u)
+	moving := findMovers(u.readMasterPrograms(), virtual)
+	switch {
+	case interfaces != nil:
+		return ""
+	case len(moving) == 0 && len(virtual) > 0:
+		return virtual[0].iface
+	case len(moving) == 0:
+		return c.readInterface(u.members[0])
+	case clouds.Of(moving[0].detectAPI()).APIURL != "":
+		return moving[0].detectAPI()
+	}
+	ips := append(listIPs(virtual), vrrpconf.ListArgumentIPs(moving[0].argv)...)
+	return strings.Join(moving[0].buildClaimCommand(ips), " ")
 }
 
 // newNoInstanceError returns [ErrNoInstance] with the reasons that are known.

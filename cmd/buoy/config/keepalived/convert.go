@@ -21,6 +21,8 @@ type Options struct {
 	Instance string
 	// Address returns this host's address on an interface. It is nil when converting for another host.
 	Address func(iface string) netip.Addr
+	// RouteInterface is the interface of this host's route to the internet. It is "" if that is not known.
+	RouteInterface string
 	// NoPair leaves out `pair: true`, which is otherwise offered for one peer in a cloud.
 	NoPair bool
 }
@@ -89,6 +91,7 @@ type conversion struct {
 	globals          *statement // all global_defs together
 	mergedUnits      []unit     // the units that were merged into the embedded unit
 	prioritiesDiffer bool       // the merged units have different priorities, so the balancers share the addresses
+	spansInterfaces  bool       // the addresses are on several interfaces: see listSpannedInterfaces
 	skippedUnits     []unit     // the units that Options.Instance leaves out
 	result           Result     // Convert adds the text
 	err              error      // the first error
@@ -96,6 +99,7 @@ type conversion struct {
 	memberIPs        []netip.Addr        // this node's address first, then the addresses of its peers
 	movedIPs         []netip.Addr        // the addresses that a program moves
 	replacedPrograms []vrrpconf.Position // the programs that the provider replaces, or runs as its claim
+	interfaces       []string            // those that get addresses from the provider layer2; `interface` is the first
 	usesLayer2       bool
 	usesCloud        bool
 	usesSpread       bool
@@ -151,6 +155,9 @@ func (c *conversion) writeCluster() {
 	}
 	if len(c.mergedUnits) > 1 {
 		merged := joinUnits(c.mergedUnits, unit.name) + " are independent in keepalived, and one cluster here"
+		if c.spansInterfaces {
+			merged += ", so their addresses now move together"
+		}
 		c.writeNote(0, "%s. To separate them: --instance NAME", merged)
 		c.addRemark("%s", merged)
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/vrrpconf"
@@ -26,7 +27,7 @@ func (c *conversion) readVirtualAddresses(u unit) []virtualAddress {
 		iface := c.readInterface(i)
 		for _, line := range listInnerLines(i.readAll(vrrpconf.AddressBlocks...)) {
 			on := iface
-			if dev := slices.Index(line.words, "dev"); dev > 0 {
+			if dev := slices.Index(line.words, "dev"); dev > 0 && !i.createsDevice(line.arg(dev+1)) {
 				on = c.validateInterfaceName(line, line.arg(dev+1))
 			}
 			for i, ip := range c.readIPs(line) {
@@ -37,6 +38,15 @@ func (c *conversion) readVirtualAddresses(u unit) []virtualAddress {
 		}
 	}
 	return all
+}
+
+// createsDevice reports whether keepalived creates the interface called name for the instance s, on top of the
+// instance's own interface. Such an interface ends with keepalived.
+func (s *statement) createsDevice(name string) bool {
+	return slices.ContainsFunc(s.inner, func(n *statement) bool {
+		isVirtual := n.words[0] == "use_vmac" || n.words[0] == "use_ipvlan"
+		return isVirtual && (n.arg(1) == name || strings.HasPrefix(name, "vrrp."))
+	})
 }
 
 func listIPs(virtual []virtualAddress) (ips []netip.Addr) {
@@ -89,6 +99,16 @@ func findMovers(programs []program, virtual []virtualAddress) []program {
 		return programs
 	}
 	return found
+}
+
+// floatingIPPattern matches what hosters call an address that their API moves.
+var floatingIPPattern = regexp.MustCompile(`(?i)floating|(reserved|failover)[-_ ]?ip|/failover/`)
+
+// seemsToMove reports whether anything shows that p moves an address: it calls a cloud's API, speaks of floating IPs,
+// or cannot be read and gets an IP address.
+func (p program) seemsToMove() bool {
+	return p.detectAPI() != "" || floatingIPPattern.MatchString(p.text) ||
+		(p.unreadable && len(vrrpconf.ListArgumentIPs(p.argv)) > 0)
 }
 
 // ipTextPattern matches text that may be an IP address.

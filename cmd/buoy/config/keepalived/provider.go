@@ -1,7 +1,6 @@
 package keepalived
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -23,7 +22,7 @@ func (c *conversion) writeIPsAndProvider() {
 		}
 	}
 	switch {
-	case len(moving) > 0:
+	case len(moving) > 0 && !c.spansInterfaces:
 		c.writeMovedIPs(moving, virtual)
 		c.writeMoverProvider(moving)
 	case len(virtual) > 0 && !slices.ContainsFunc(virtual, func(a virtualAddress) bool { return !a.isLocal() }):
@@ -46,50 +45,6 @@ func (c *conversion) writeMoverTODO(p program, advice string) {
 		unread = " cannot be read here"
 	}
 	c.writeComment(2, "TODO: %s (%s)%s: does it move the address? %s", p.name, c.formatPosition(p.at), unread, advice)
-}
-
-// writeLayer2 writes the provider that puts the addresses on an interface of the holder.
-func (c *conversion) writeLayer2(virtual []virtualAddress) {
-	c.usesLayer2 = true
-	iface := cmp.Or(c.readInterface(c.members[0]), "eth0")
-	if i := slices.IndexFunc(virtual, func(a virtualAddress) bool { return !a.isLocal() && a.iface != "" }); i >= 0 {
-		iface = virtual[i].iface
-	}
-	var ips []netip.Addr
-	for _, a := range virtual {
-		if a.iface != "" && a.iface != iface {
-			c.reportMissingSetting(a.line, "is left out",
-				": one interface carries all addresses, here "+iface+", and this was on "+a.iface+". TODO: a cluster of its own")
-			continue
-		}
-		ips = append(ips, a.ip)
-		c.explainPrefix(a, iface)
-	}
-	comment := ""
-	if len(ips) == 0 {
-		comment = fmt.Sprintf("TODO: the addresses to keep; there is no virtual_ipaddress (%s)", c.formatPosition(c.firstSection().at))
-	}
-	c.writeFloatingIPs(ips, comment)
-	c.writeKey(0, "provider:", "")
-	c.writeKeyWithNote(2, "layer2: {interface: "+formatScalar(iface)+"}",
-		"needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md")
-}
-
-// explainPrefix writes a comment if keepalived adds a with a prefix, because the route to that subnet then comes and goes with a.
-func (c *conversion) explainPrefix(a virtualAddress, iface string) {
-	prefix, err := netip.ParsePrefix(a.line.words[0])
-	if err != nil || prefix.IsSingleIP() || slices.Contains(c.result.Subnets, prefix.Masked()) {
-		return
-	}
-	c.result.Subnets = append(c.result.Subnets, prefix.Masked())
-	c.writeNote(0,
-		"%s (%s): buoy adds a /%d, and no route. If no other address on %s is in %s, add a permanent route: %s dev %s",
-		prefix, c.formatPosition(a.line.at), a.ip.BitLen(), iface, prefix.Masked(), prefix.Masked(), iface)
-	if a.ip.Is4() {
-		c.writeNote(0,
-			"%s needs an IPv4 address of its own too, even 169.254.7.2/32: "+
-				"Linux deletes its routes with its last one", iface)
-	}
 }
 
 // writeFloatingIPs writes the addresses, or a placeholder if ips is empty.

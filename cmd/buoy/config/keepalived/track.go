@@ -38,6 +38,9 @@ func (c *conversion) readTrackedChecks() []check {
 				switch {
 				case t.definition == nil || (len(line.words) > 1 && line.words[1] != "weight"):
 					c.writeComment(0, "%s (%s) is not defined, or more than one to a line: keepalived ignores it, too", line.words[0], c.formatPosition(line.at))
+				case c.watchesCarrierOf(t.iface):
+					c.writeNote(0, "track_interface %s (%s) needs no check: all addresses move if it loses its carrier",
+						t.iface, c.formatPosition(line.at))
 				case t.iface != "" && t.iface == c.readInterface(c.members[0]):
 					// No check is needed: a node without the members' network loses the majority, and with it the address.
 				case !slices.ContainsFunc(all, t.isSameAs):

@@ -14,6 +14,7 @@ preempt: false                      # still takes over from a holder whose weigh
 # 192.168.1.100/24 (nopreempt.conf:34): buoy adds a /32, and no route. If no other address on eth0 is in 192.168.1.0/24, add a permanent route: 192.168.1.0/24 dev eth0
 # eth0 needs an IPv4 address of its own too, even 169.254.7.2/32: Linux deletes its routes with its last one
 floating_ips: [192.168.1.100]
+# vrrp_garp_master_refresh 60 (nopreempt.conf:11): buoy announces each address once a minute
 provider:
   # needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md
   layer2: {interface: eth0}
@@ -37,5 +38,4 @@ alerts:
   - "smtp://192.168.1.25:25/?from=lb1@example.com&to=ops@example.com,oncall@example.com&starttls=no"
 
 # Not needed here: router_id (nopreempt.conf:2), enable_script_security (nopreempt.conf:9),
-#   script_user (nopreempt.conf:10), vrrp_garp_master_refresh (nopreempt.conf:11),
-#   virtual_router_id (nopreempt.conf:25)
+#   script_user (nopreempt.conf:10), virtual_router_id (nopreempt.conf:25)

@@ -11,12 +11,18 @@ preempt_delay: 30s                  # does not delay the takeover from a holder 
 
 # 192.168.1.100/24 (sync-group.conf:18): buoy adds a /32, and no route. If no other address on eth0 is in 192.168.1.0/24, add a permanent route: 192.168.1.0/24 dev eth0
 # eth0 needs an IPv4 address of its own too, even 169.254.7.2/32: Linux deletes its routes with its last one
-# 10.114.0.100/20 (sync-group.conf:30) is left out: one interface carries all addresses, here eth0, and this was on eth1. TODO: a cluster of its own
-floating_ips: [192.168.1.100]
+# 10.114.0.100/20 (sync-group.conf:30): buoy adds a /32, and no route. If no other address on eth1 is in 10.114.0.0/20, add a permanent route: 10.114.0.0/20 dev eth1
+# eth1 needs an IPv4 address of its own too, even 169.254.7.2/32: Linux deletes its routes with its last one
+floating_ips: [192.168.1.100, 10.114.0.100]
 provider:
   # needs two capabilities, and no other program may add the addresses: /usr/share/doc/buoy/docs/layer2.md
-  layer2: {interface: eth0}
+  layer2:
+    interface: eth0                 # TODO: is eth0 the outside interface? Of the others, buoy watches only the carrier
+    # if node.listen is on one of these interfaces, the loss of that network takes all addresses down
+    other_interfaces:
+      eth1: [10.114.0.100]
 
+# track_interface eth0 (sync-group.conf:31) needs no check: all addresses move if it loses its carrier
 # If the balancer is HAProxy, add a haproxy check and ports, or buoy notices its faults late or never:
 # /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy
 checks: []                          # keepalived.conf has no checks to carry over; without this line buoy checks HAProxy
