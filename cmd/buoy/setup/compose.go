@@ -71,7 +71,7 @@ func (p *plan) proposeHAProxyLines(
 	if err != nil {
 		return own, err
 	}
-	p.haproxy = m.haproxy.Propose(s.newHAProxyHost(m, localAddrs))
+	p.haproxy = m.haproxy.Propose(s.newHAProxyHost(m, c, localAddrs))
 	if len(p.haproxy.Ports) == 0 {
 		return own, errNoSite
 	}

@@ -97,7 +97,7 @@ func (s *Setup) gatherFacts(ctx context.Context) (*machineFacts, error) {
 		return nil, err
 	}
 	if m.haproxy != nil {
-		p := m.haproxy.Propose(s.newHAProxyHost(m, nil))
+		p := m.haproxy.Propose(s.newHAProxyHost(m, &config.Config{}, nil))
 		if len(p.Ports) == 0 {
 			return nil, errNoSite
 		}
@@ -245,8 +245,11 @@ func filterPrivateAddrs(own []netip.Prefix, moving []netip.Addr) []string {
 }
 
 // newHAProxyHost returns what package haproxycfg has to know about this machine. localAddrs are the addresses at which
-// packets for the floating IPs arrive.
-func (s *Setup) newHAProxyHost(m *machineFacts, localAddrs []netip.Addr) haproxycfg.Host {
-	ports := cmp.Or(m.config, &config.Config{}).Ports
-	return haproxycfg.Host{Private: m.private, LocalAddrs: localAddrs, Ports: ports, CanOpenSocket: s.Machine.canDaemonOpen, SocketDir: haproxycfg.FindSocketDir()}
+// packets for the floating IPs of c arrive.
+func (s *Setup) newHAProxyHost(m *machineFacts, c *config.Config, localAddrs []netip.Addr) haproxycfg.Host {
+	return haproxycfg.Host{
+		Private: m.private, LocalAddrs: localAddrs, OnOtherInterfaces: c.ListOtherIPs(),
+		Ports:         cmp.Or(m.config, &config.Config{}).Ports,
+		CanOpenSocket: s.Machine.canDaemonOpen, SocketDir: haproxycfg.FindSocketDir(),
+	}
 }

@@ -84,9 +84,13 @@ func (s *Setup) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := s.requireInterfaces(m.config); err != nil {
+		return err
+	}
 	if err := s.reviewOwnAddress(m, p); err != nil {
 		return err
 	}
+	s.printSharedNetwork(m.config)
 	s.printUnappliedFlags(ctx, m, p.action)
 	if err := s.confirmPlan(ctx, p); err != nil || s.Print {
 		return err

@@ -96,8 +96,11 @@ func listMigratedSettings(c *config.Config) map[string]any {
 			settings["address "+ip.String()] = true
 		}
 	}
-	if c.Provider.Layer2 != nil {
-		settings["interface"] = c.Provider.Layer2.Interface
+	if l := c.Provider.Layer2; l != nil {
+		settings["interface"] = l.Interface
+		for ip, name := range l.OtherInterfaces {
+			settings["interface of "+ip.String()] = name
+		}
 	}
 	if c.Provider.Command != nil {
 		settings["claim"] = c.Provider.Command.Claim

@@ -12,6 +12,8 @@ import (
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/layer2"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
@@ -160,9 +162,9 @@ func findTakenOnLink(ctx context.Context, iface string, ips []netip.Addr) (taken
 	return takenAddress{}, nil
 }
 
-// canKeepOnLink reports whether a router on the interface answers the probe on which keep_without_majority depends.
-func canKeepOnLink(ctx context.Context, iface string, ips []netip.Addr) bool {
-	return layer2.CheckRouters(ctx, layer2.Options{Interface: iface, IPs: ips}) == nil
+// canKeepOnLink reports whether the routers answer the probe on which keep_without_majority depends.
+func canKeepOnLink(ctx context.Context, c *config.Config) bool {
+	return layer2.CheckRouters(ctx, wiring.Layer2Options(c)) == nil
 }
 
 // findInterface returns the interface with this address, and its network.

@@ -16,6 +16,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cluster/peernet"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/doctor"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
@@ -62,7 +63,7 @@ type Machine struct {
 	findInterface func(own netip.Addr) (name string, network netip.Prefix, err error)
 	findTaken     func(ctx context.Context, iface string, ips []netip.Addr) (takenAddress, error)
 	listAddresses func(iface string) (addresses []netip.Prefix, exists bool)
-	canKeep       func(ctx context.Context, iface string, ips []netip.Addr) bool // whether keep_without_majority would work
+	canKeep       func(ctx context.Context, c *config.Config) bool // whether keep_without_majority would work
 	findFirewall  func() hostcheck.Firewall
 	checkListen   func(ctx context.Context, address string) error
 }

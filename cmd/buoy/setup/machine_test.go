@@ -44,7 +44,9 @@ type fakeMachine struct {
 	size          int           // of that cluster after the join
 	partnerHasKey bool          // the second of two members has `pair: true`
 
-	addresses   []netip.Prefix // of eth0
+	addresses []netip.Prefix // of eth0
+	// otherCards has the own address of each further interface. If it is nil, each name stands for eth0.
+	otherCards  map[string]netip.Prefix
 	hasNoRouter bool
 	firewall    hostcheck.Firewall
 	keepaliveds []vrrp.Keepalived // those that run
@@ -287,17 +289,34 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 		findCloud: func(context.Context) (clouds.Cloud, assigner.Place, bool) {
 			return f.kind, f.place, f.inCloud
 		},
-		findInterface: func(own netip.Addr) (string, netip.Prefix, error) { return "eth0", netip.PrefixFrom(own, 24), nil },
+		findInterface: f.findInterface,
 		findTaken: func(context.Context, string, []netip.Addr) (takenAddress, error) {
 			return takenAddress{}, nil
 		},
-		listAddresses:   func(string) ([]netip.Prefix, bool) { return f.addresses, true },
+		listAddresses:   f.listAddresses,
 		findKeepaliveds: func() []vrrp.Keepalived { return f.keepaliveds },
-		canKeep:         func(context.Context, string, []netip.Addr) bool { return !f.hasNoRouter },
+		canKeep:         func(context.Context, *config.Config) bool { return !f.hasNoRouter },
 		findFirewall:    func() hostcheck.Firewall { return f.firewall },
 		checkListen:     func(context.Context, string) error { return nil },
 	}
 	return s, shown
+}
+
+func (f *fakeMachine) findInterface(own netip.Addr) (string, netip.Prefix, error) {
+	for name, network := range f.otherCards {
+		if network.Contains(own) {
+			return name, network, nil
+		}
+	}
+	return "eth0", netip.PrefixFrom(own, 24), nil
+}
+
+func (f *fakeMachine) listAddresses(name string) (addresses []netip.Prefix, exists bool) {
+	if name == "eth0" || f.otherCards == nil {
+		return f.addresses, true
+	}
+	own, exists := f.otherCards[name]
+	return []netip.Prefix{own}, exists
 }
 
 // run runs setup, and returns what it shows, with its error at the end.

@@ -16,15 +16,16 @@ import (
 
 // checkOwnAddress returns an error if the interface of an IPv4 floating IP has no other IPv4 address.
 func (s *Setup) checkOwnAddress(c *config.Config) error {
-	if c.Provider.Layer2 == nil || !slices.ContainsFunc(c.FloatingIPs, netip.Addr.Is4) {
-		return nil
-	}
-	iface := c.Provider.Layer2.Interface
-	addresses, exists := s.Machine.listAddresses(iface)
 	isOwn := func(p netip.Prefix) bool { return p.Addr().Is4() && !slices.Contains(c.FloatingIPs, p.Addr()) }
-	if !exists || slices.ContainsFunc(addresses, isOwn) { // The daemon reports an interface that does not exist.
+	interfaces := c.ListInterfaces()
+	i := slices.IndexFunc(interfaces, func(iface config.Interface) bool {
+		addresses, exists := s.Machine.listAddresses(iface.Name) // The daemon reports an interface that does not exist.
+		return exists && slices.ContainsFunc(iface.IPs, netip.Addr.Is4) && !slices.ContainsFunc(addresses, isOwn)
+	})
+	if i < 0 {
 		return nil
 	}
+	iface := interfaces[i].Name
 	lastByte := c.Node.Advertise.Addr().As16()[15] // It usually differs between the balancers.
 	return remedy.Add(fmt.Errorf("%s has no IPv4 address of its own, so Linux deletes its routes whenever the floating IP leaves it", iface),
 		"add any other address, and put it into the network configuration too: %s",

@@ -93,7 +93,7 @@ func (s *Setup) rereadHAProxy(ctx context.Context, m *machineFacts) (host haprox
 	if err != nil {
 		return host, fmt.Errorf("find where clients arrive: %w", err)
 	}
-	return s.newHAProxyHost(m, localAddrs), nil
+	return s.newHAProxyHost(m, m.config, localAddrs), nil
 }
 
 // chooseUpdate returns the values of the plan that buoy.yaml needs. A socket or a monitor URL that still works stays, because
