@@ -55,6 +55,11 @@ func TestSeveralInterfaces(t *testing.T) {
 			conf: formatOn("eth0", "198.51.100.100\n198.51.100.101 dev vrrp.51", "use_vmac"),
 			want: "[{eth0 [198.51.100.100 198.51.100.101]}]",
 		},
+		"a message about the floating IP": {
+			conf: formatOn("eth0", "198.51.100.100\n10.115.0.100 dev eth2",
+				`notify_master "/usr/bin/curl -d 'has the floating IP' https://chat.example.com"`),
+			want: merged,
+		},
 		"a script of another hoster": {
 			conf: formatOn("eth0", "198.51.100.100\n10.115.0.100 dev eth2", `notify_master "/missing 198.51.100.100"`),
 			want: "[]", comment: `claim: [/missing, "{ip}"]`,

@@ -101,8 +101,8 @@ func findMovers(programs []program, virtual []virtualAddress) []program {
 	return found
 }
 
-// floatingIPPattern matches what hosters call an address that their API moves.
-var floatingIPPattern = regexp.MustCompile(`(?i)floating|(reserved|failover)[-_ ]?ip|/failover/`)
+// floatingIPPattern matches what hosters' APIs call an address that they move. With a space, it would be a message.
+var floatingIPPattern = regexp.MustCompile(`(?i)(floating|reserved|failover)[-_]?ip|/failover/`)
 
 // seemsToMove reports whether anything shows that p moves an address: it calls a cloud's API, speaks of floating IPs,
 // or cannot be read and gets an IP address.
