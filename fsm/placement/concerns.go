@@ -18,8 +18,6 @@ type concernKind int
 const (
 	// cannotBeReached: clients could not reach the address on the standby, or an address that moves with it.
 	cannotBeReached concernKind = iota
-	// lacksLink: the standby has several interfaces, and cannotBeReached is certain because its kernel shows it.
-	lacksLink
 	// refusedByCloud: the cloud has recently refused to assign the address to the standby. With View.Local, it may also
 	// mean that the standby cannot be made the leader for now.
 	refusedByCloud
@@ -33,6 +31,8 @@ const (
 	// onlyErrors: the standby's clients get only errors, or did when it last held an address,
 	// and it has not shown a recovery.
 	onlyErrors
+	// lacksLink: the standby has several interfaces, and cannotBeReached is certain because its kernel shows it.
+	lacksLink
 	// seemsUnreachable: there are signs that clients could not reach the standby, even if they are too weak for
 	// cannotBeReached.
 	seemsUnreachable

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -13,43 +14,46 @@ import (
 func (s Standing) isCertainlyCutOff() bool { return s.ByKernel || s.LacksCarrier }
 
 // hasNoNetwork reports whether standby could certainly serve no client of addr. With several interfaces, each of them
-// has to be cut off, since the addresses move together. One address stands for its interface, as not all are watched.
+// has to be cut off, since the addresses move together. One address stands for its interface and family, as not all
+// are watched.
 func (p *placer) hasNoNetwork(addr Address, standby Candidate) bool {
-	interfaces := standby.interfaces()
-	if interfaces == nil {
+	if standby.interfaces() == nil {
 		return addr.Reach.Standings[standby.Member.ID].ByKernel
 	}
+	type network struct {
+		name   string
+		isIPv4 bool
+	}
 	return remember(p.isOffline, standby.Member.ID, func() bool {
-		isCutOff := map[string]bool{} // by interface
+		isCutOff := map[network]bool{}
 		for _, each := range p.original {
-			if each.Reach.Standings[standby.Member.ID].isCertainlyCutOff() {
-				isCutOff[interfaces.NameOf(each.IP)] = true
-			}
+			key := network{standby.interfaces().NameOf(each.IP), each.IP.Is4()}
+			isCutOff[key] = isCutOff[key] || each.Reach.Standings[standby.Member.ID].isCertainlyCutOff()
 		}
-		return len(isCutOff) == len(interfaces.ListNames())
+		return !slices.Contains(slices.Collect(maps.Values(isCutOff)), false)
 	})
 }
 
 // findRescuableAddress is findUnreachableAddress for a move to target, which has several interfaces. It finds no
-// address that is certainly cut off on target too, and none at all if the move would only trade some clients for
-// others. If the holder's fault is certain, failing probes of target are no proof of that: it may have banned them.
+// address that is certainly cut off on target too, and none at all if the move might only trade some clients for
+// others.
 func (p *placer) findRescuableAddress(addr Address, target Candidate) (Address, bool) {
-	addresses := p.addressesMovingWith(addr)
-	i := slices.IndexFunc(addresses, func(each Address) bool {
-		isCutOffThere := each.Reach.Standings[target.Member.ID].isCertainlyCutOff()
-		return each.Reach.MoveMayHelp && each.Holder == addr.Holder && !isCutOffThere
-	})
-	if i < 0 {
-		return Address{}, false
-	}
-	isCertain := addresses[i].Reach.Standings[addr.Holder].ByKernel
 	wouldBeLost := func(each Address) bool {
 		// An address that is not watched has no CutOff, but the holder's own address is probed.
 		isServed := each.Reach.CutOff == "" && each.Reach.Standings[addr.Holder].Unreachable == ""
 		atTarget := each.Reach.Standings[target.Member.ID]
-		return isServed && (atTarget.isCertainlyCutOff() || (atTarget.Unreachable != "" && !isCertain))
+		return isServed && (atTarget.Unreachable != "" || atTarget.LacksCarrier)
 	}
-	return addresses[i], !slices.ContainsFunc(addresses, wouldBeLost)
+	mayBeRescued := func(each Address) bool {
+		isCutOffThere := each.Reach.Standings[target.Member.ID].isCertainlyCutOff()
+		return each.Reach.MoveMayHelp && each.Holder == addr.Holder && !isCutOffThere
+	}
+	addresses := p.addressesMovingWith(addr)
+	i := slices.IndexFunc(addresses, mayBeRescued)
+	if i < 0 || slices.ContainsFunc(addresses, wouldBeLost) {
+		return Address{}, false
+	}
+	return addresses[i], true
 }
 
 // findLostInterface returns the first Standing.LostInterface of candidate for addr and the addresses that move with it,

@@ -262,11 +262,28 @@ var severalInterfaces = []history{
 		s.lb(1).setFaults(haproxyDies)
 		s.wantServedForGood(time.Second)
 	}},
-	{"the holder loses its inside carrier, and the standby bans the members", insideSites, func(s *site) {
+	{"a failover prefers a lost inside carrier to a standby without servers", insideThree, func(s *site) {
+		s.lb(2).setInsideCarrier(false)
+		s.lb(3).setPublic(membersBanned)
+		s.lb(3).breakAllBackends()
+		s.advance(time.Minute)
+		s.lb(1).setFaults(haproxyDies)
+		s.advance(time.Second)
+		s.wantOutsideServedFor(time.Minute)
+	}},
+	{"the holder loses its inside carrier, and the standby's firewall is shut", insideSites, func(s *site) {
+		s.lb(2).setPublic(firewallShut)
+		s.advance(time.Minute)
+		s.lb(1).setInsideCarrier(false)
+		s.wantOutsideServedFor(longerThanAnyWait)
+	}},
+	{"the holder loses its inside carrier, and a transfer overrules a ban of the members", insideSites, func(s *site) {
 		s.lb(2).setPublic(membersBanned)
 		s.advance(time.Minute)
 		s.lb(1).setInsideCarrier(false)
-		s.wantServedForGood(time.Minute)
+		s.advance(settle)
+		s.mustRequest(fsm.RequestTransfer, s.lb(2))
+		s.wantServedForGood(time.Second)
 	}},
 	{"the holder loses its servers, and the standby its route and the inside carrier", insideSites, func(s *site) {
 		s.lb(2).changeLink(noRoute)
