@@ -17,6 +17,8 @@ var findingAlerts = map[string]string{
 	"damped-all": "damped lb1, damped lb2, damped lb3", "layer2-paused": "paused",
 	"holder-stopped-standbys-fail": "check lb2, check lb3",
 	"layer2-clients-missing":       "clients_missing lb2",
+	"inside-carrier-lost":          "publicly_unreachable lb1",
+	"inside-crossed":               "publicly_unreachable lb2",
 	// These take the place of the alert about FAULT. Only when it is due does a node ask whether another machine keeps the address.
 	"layer2-isolated": "no_leader lb1", "layer2-no-majority": "no_leader lb2", "layer2-kept-elsewhere": "no_leader lb2, no_leader lb3",
 }
