@@ -131,6 +131,16 @@ func (replacingNetwork) Queue(at netip.AddrPort) (waiting int, listening bool, e
 	return 0, at.Addr() == testAnchor, nil
 }
 
+func (replacingNetwork) FindListeners(ips []netip.Addr, _ uint16) ([]netip.Addr, error) {
+	listeners := make([]netip.Addr, len(ips))
+	for i, ip := range ips {
+		if ip == testAnchor {
+			listeners[i] = ip
+		}
+	}
+	return listeners, nil
+}
+
 func (n replacingNetwork) HalfOpen(ctx context.Context, addresses []netip.AddrPort) []error {
 	errs, anyLost, now := make([]error, len(addresses)), false, time.Now()
 	for i, at := range addresses {

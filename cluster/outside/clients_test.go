@@ -38,3 +38,5 @@ func TestClientsOfANewHolder(t *testing.T) {
 func (*fakeKernel) Queue(netip.AddrPort) (waiting int, listening bool, err error) {
 	return 0, true, nil
 }
+
+func (*fakeKernel) FindListeners(ips []netip.Addr, _ uint16) ([]netip.Addr, error) { return ips, nil }

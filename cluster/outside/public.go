@@ -26,49 +26,32 @@ func (w *Watcher) addOwnEndpoints(report *fsm.Outside, now time.Time) {
 	// a missing public address for the result of a recent move. So set the flag only after the metadata service has been asked:
 	// before that, the address is missing merely because the daemon has just started.
 	report.PublicReplaced = w.isPublicAddressReplaced() && w.publicReading.Load().attempted && len(w.location.Load().LocalAddrs) > 0
-	addClosed := func(ip netip.Addr, ports []uint16) {
-		for _, port := range ports {
-			report.Closed = append(report.Closed, netip.AddrPortFrom(ip, port))
-		}
-	}
+	report.Closed = w.findClosedEndpoints(public)
+}
+
+// findClosedEndpoints returns the client ports at which no program listens on this machine, for each of its public
+// addresses and each floating IP. A port is assumed to be open if the kernel cannot be queried.
+func (w *Watcher) findClosedEndpoints(public []netip.Addr) (closed []netip.AddrPort) {
+	var ips, localAddrs []netip.Addr
 	for _, ip := range public {
-		// At AWS, the holder's public address is a floating IP. The closed ports of floating IPs are added below.
-		if !slices.Contains(w.addresses, ip) {
-			addClosed(ip, w.findClosedPorts(w.localAddrBehind(ip)))
+		if !slices.Contains(w.addresses, ip) { // At AWS, the holder's public address is a floating IP.
+			ips, localAddrs = append(ips, ip), append(localAddrs, w.localAddrBehind(ip))
 		}
 	}
-	w.updateClosedPorts()
 	for _, ip := range w.addresses {
-		addClosed(ip, w.closedPorts[ip])
-	}
-}
-
-// updateClosedPorts refreshes, for each floating IP, the list of client ports at which nothing listens on this machine. Floating
-// IPs that this member holds are checked on every call. The others are checked in rotation, one per call, because each port costs
-// a kernel query and the result only matters once this member becomes the holder.
-func (w *Watcher) updateClosedPorts() {
-	w.closedPortsRound++
-	for i, ip := range w.addresses {
-		localAddr, isLocated := w.location.Load().LocalAddrs[ip]
-		holder, _ := w.state.HolderOf(ip)
-		_, isKnown := w.closedPorts[ip]
-		hasTurn := i == w.closedPortsRound%len(w.addresses)
-		switch {
-		case !isLocated:
-			delete(w.closedPorts, ip)
-		case holder == w.cluster.Self || !isKnown || hasTurn:
-			w.closedPorts[ip] = w.findClosedPorts(localAddr)
+		if localAddr, isLocated := w.location.Load().LocalAddrs[ip]; isLocated {
+			ips, localAddrs = append(ips, ip), append(localAddrs, localAddr)
 		}
 	}
-}
-
-// findClosedPorts returns the configured client ports at which no program listens on the given address of this machine. A port is
-// assumed to be open if the kernel cannot be queried.
-func (w *Watcher) findClosedPorts(local netip.Addr) []uint16 {
-	return slices.DeleteFunc(slices.Clone(w.listProbedPorts()), func(port uint16) bool {
-		_, listening, err := w.network.Queue(netip.AddrPortFrom(local, port))
-		return listening || err != nil
-	})
+	for _, port := range w.listProbedPorts() {
+		listeners, _ := w.network.FindListeners(localAddrs, port) // After an error, the list is empty.
+		for i, listener := range listeners {
+			if !listener.IsValid() {
+				closed = append(closed, netip.AddrPortFrom(ips[i], port))
+			}
+		}
+	}
+	return closed
 }
 
 // findPublicAddress returns this machine's own public address in the same family as the floating IP, at which the other members

@@ -15,13 +15,12 @@ type noListenerKernel struct {
 	asked int
 }
 
-func (k *noListenerKernel) Queue(netip.AddrPort) (waiting int, listening bool, err error) {
+func (k *noListenerKernel) FindListeners(ips []netip.Addr, _ uint16) ([]netip.Addr, error) {
 	k.asked++
-	return 0, false, nil
+	return make([]netip.Addr, len(ips)), nil
 }
 
-// TestClosedPortsOfManyAddresses checks that each call of updateClosedPorts looks for ports without a listener at the floating IP
-// that the member holds, but at only one of the other 15 floating IPs, in rotation.
+// TestClosedPortsOfManyAddresses checks that one question to the kernel finds a closed port at all floating IPs.
 func TestClosedPortsOfManyAddresses(t *testing.T) {
 	kernel := &noListenerKernel{}
 	w := newKernelWatcher(&kernel.fakeKernel, Options{}, floatingIP, "lb1")
@@ -29,25 +28,15 @@ func TestClosedPortsOfManyAddresses(t *testing.T) {
 	for ip := floatingIP.Next(); len(w.addresses) < 16; ip = ip.Next() {
 		w.addresses, local[ip] = append(w.addresses, ip), ip
 	}
-	w.closedPorts = map[netip.Addr][]uint16{}
-	w.updateClosedPorts()
-
 	w.network = kernel
-	w.updateClosedPorts()
-	if kernel.asked != 2 || len(w.closedPorts[floatingIP]) != 1 {
-		t.Errorf("one round has asked the kernel %d times, and found %v", kernel.asked, w.closedPorts)
-	}
-	for range w.addresses {
-		w.updateClosedPorts()
-	}
-	if slices.ContainsFunc(w.addresses, func(ip netip.Addr) bool { return len(w.closedPorts[ip]) != 1 }) {
-		t.Errorf("after a round for each address, the closed ports are %v", w.closedPorts)
+	if closed := w.findClosedEndpoints(nil); kernel.asked != 1 || len(closed) != len(w.addresses) {
+		t.Errorf("one round has asked the kernel %d times, and found %v", kernel.asked, closed)
 	}
 
-	delete(local, w.addresses[1])
-	w.updateClosedPorts()
-	if ports := w.closedPorts[w.addresses[1]]; len(ports) > 0 {
-		t.Errorf("an address that has no local address any more keeps the closed ports %v", ports)
+	unlocated := w.addresses[1]
+	delete(local, unlocated)
+	if slices.ContainsFunc(w.findClosedEndpoints(nil), func(at netip.AddrPort) bool { return at.Addr() == unlocated }) {
+		t.Errorf("%v has no local address any more, but keeps its closed port", unlocated)
 	}
 }
 

@@ -61,9 +61,14 @@ func (s *Sockets) ListenersAtPort(port uint16) ([]netip.AddrPort, error) {
 	return s.findListeners(func(l listener) bool { return l.at.Port() == port })
 }
 
+// AllListeners returns the addresses at which any program listens for TCP, in the form of Listeners.
+func (s *Sockets) AllListeners() ([]netip.AddrPort, error) {
+	return s.findListeners(func(listener) bool { return true })
+}
+
 // IsAnyListening reports whether a program listens at one of these addresses, which Listeners has returned.
 func (s *Sockets) IsAnyListening(addresses []netip.AddrPort) (bool, error) {
-	all, err := s.findListeners(func(listener) bool { return true })
+	all, err := s.AllListeners()
 	return slices.ContainsFunc(addresses, func(a netip.AddrPort) bool { return slices.Contains(all, a) }), err
 }
 

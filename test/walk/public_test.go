@@ -236,6 +236,13 @@ func (n publicNetwork) Queue(netip.AddrPort) (waiting int, listening bool, err e
 	return waiting, listening, nil
 }
 
+func (n publicNetwork) FindListeners(ips []netip.Addr, _ uint16) ([]netip.Addr, error) {
+	if _, listening, _ := n.Queue(netip.AddrPort{}); listening {
+		return ips, nil
+	}
+	return make([]netip.Addr, len(ips)), nil
+}
+
 func (n publicNetwork) HalfOpen(ctx context.Context, addresses []netip.AddrPort) []error {
 	errs := make([]error, len(addresses))
 	n.locked(func() {
