@@ -27,6 +27,9 @@ type Demand struct {
 	// Failed lists the members that have lost an address because their unchecked backends failed, and that have not
 	// served since. An unchecked backend without clients looks healthy too.
 	Failed []FailedMember `json:"failed,omitempty"`
+	// Binds says at which floating IPs each port has to be open. A balancer that starts without a bind could not know
+	// that it has ever had it.
+	Binds Binds `json:"binds,omitzero"`
 	// At is when the leader made this list, by that leader's clock.
 	At time.Time `json:"at,omitzero"`
 	Receipt

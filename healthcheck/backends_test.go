@@ -112,7 +112,8 @@ backend broken
 	o.awaitNames("failing", failing, "empty", "maintenance")
 }
 
-// TestClientsPorts: a port counts as closed only if HAProxy listens there at none of its addresses.
+// TestClientsPorts: if it is not known where clients arrive, a port counts as closed only if HAProxy listens there at
+// none of its addresses.
 func TestClientsPorts(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

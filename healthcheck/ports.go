@@ -17,77 +17,180 @@ import (
 // portTimeout limits the probes of all ports together. Only a refusal counts, and the local kernel refuses at once.
 const portTimeout = 200 * time.Millisecond
 
-// portState is the result of one probe of a clients' port.
+// Arrivals says where the clients of the floating IPs arrive on this machine. The zero value means that this is not
+// known.
+type Arrivals struct {
+	// LocalAddrs has the local address of each floating IP, in the order of fsm.SortAddresses. Checksum is the other
+	// result of that function.
+	LocalAddrs []netip.Addr
+	Checksum   uint32
+	// AreCertain says that clients arrive at LocalAddrs even if the machine lacks these addresses now, as a standby does
+	// with layer2. Otherwise a machine that lacks them may get its clients through NAT, at any address.
+	AreCertain bool
+}
+
+// isDirect reports whether clients are known to arrive at the site's Arrivals, and not through NAT at another address.
+func (s Site) isDirect() bool {
+	local := s.Arrivals.LocalAddrs
+	switch {
+	case len(local) == 0:
+		return false
+	case s.Arrivals.AreCertain, s.Demand.Binds.IsDirect, local[0].IsLoopback():
+		return true
+	}
+	own, _ := network.Addresses() // After an error, nothing is known about the addresses.
+	return slices.ContainsFunc(own, func(prefix netip.Prefix) bool { return slices.Contains(local, prefix.Addr()) })
+}
+
+// portState says how a client port has answered one probe.
 type portState int
 
 const (
-	portInconclusive portState = iota // the probe got no answer
-	portOpen
-	portRefused // refused at Site.Host, but HAProxy may listen at another address
-	portClosed  // closed at all of HAProxy's addresses
+	portInconclusive  portState = iota // the probe got no answer
+	portOpen                           // a socket listens where clients arrive
+	portRedirected                     // a connection succeeds although no socket listens, as with Docker
+	portOpenElsewhere                  // a socket listens only at other addresses of this machine
+	portRefused                        // refused at Site.Host, but HAProxy may listen at another address
+	portClosed                         // closed at all of HAProxy's addresses
 )
 
-// probePorts returns the state of each port that clients use. listeners is where HAProxy listened when it started, or nil
-// if that is not known.
-func probePorts(ctx context.Context, site Site, listeners []netip.AddrPort) map[uint16]portState {
+// portProbe is the result of one probe of a client port.
+type portProbe struct {
+	state portState
+	// hasBinds says that the kernel has told at which floating IPs the port is open. bound has those of them that have
+	// a socket of their own, and not a wildcard bind.
+	hasBinds    bool
+	open, bound fsm.AddressSet
+}
+
+// probePorts probes each port that clients use. listeners is where HAProxy listened when it started, or nil if that is
+// not known.
+func probePorts(ctx context.Context, site Site, listeners []netip.AddrPort) map[uint16]portProbe {
 	if len(site.Ports) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, portTimeout)
 	defer cancel()
-	listens := func(netip.AddrPort) bool { return false }
+	findListeners := func([]netip.Addr, uint16) []netip.Addr { return nil }
 	if sockets, err := network.OpenSockets(); err == nil { // the systemd unit may forbid netlink
 		defer sockets.Close()
-		listens = func(at netip.AddrPort) bool {
-			_, listening, _ := sockets.Queue(at)
-			return listening
+		findListeners = func(ips []netip.Addr, port uint16) []netip.Addr {
+			found, _ := sockets.FindListeners(ips, port) // After an error, a connection decides.
+			return found
 		}
 	}
-	states := map[uint16]portState{}
+	probes := map[uint16]portProbe{}
 	for _, port := range site.Ports {
-		at := netip.AddrPortFrom(site.Host, port)
-		if listens(at) || slices.ContainsFunc(listeners, func(l netip.AddrPort) bool { return l.Port() == port && listens(l) }) {
-			states[port] = portOpen
-			continue
+		probe := newPortProbe(findListeners(site.Arrivals.LocalAddrs, port))
+		if probe.open.IsZero() {
+			listens := func(ips ...netip.Addr) bool {
+				return slices.ContainsFunc(findListeners(ips, port), netip.Addr.IsValid)
+			}
+			probe.state = probeOtherAddresses(ctx, netip.AddrPortFrom(site.Host, port), listeners, listens)
 		}
-		switch err := network.Connect(ctx, at.String()); { // Docker may redirect the port
-		case err == nil:
-			states[port] = portOpen
-		case !errors.Is(err, unix.ECONNREFUSED):
-			states[port] = portInconclusive
-		case len(listeners) == 0:
-			states[port] = portRefused
-		default:
-			states[port] = portClosed
-		}
+		probes[port] = probe
 	}
-	return states
+	return probes
 }
 
-// portHistory is what the probes of the clients' ports have shown. It has no entry for a port that buoy cannot see.
+// newPortProbe returns the probe of a port with these listeners, one for each floating IP.
+func newPortProbe(listeners []netip.Addr) portProbe {
+	probe := portProbe{hasBinds: len(listeners) > 0}
+	for i, listener := range listeners {
+		if listener.IsValid() {
+			probe.state = portOpen
+			probe.open.Add(i)
+		}
+		if listener.IsValid() && !listener.IsUnspecified() {
+			probe.bound.Add(i)
+		}
+	}
+	return probe
+}
+
+// probeOtherAddresses returns the state of a port at which no socket is known to get the clients of a floating IP. host
+// is that port at Site.Host. listens reports whether a socket listens at the port on any of the addresses.
+func probeOtherAddresses(
+	ctx context.Context, host netip.AddrPort, listeners []netip.AddrPort, listens func(...netip.Addr) bool,
+) portState {
+	if listens(host.Addr()) {
+		return portOpenElsewhere
+	}
+	var others []netip.Addr
+	for _, listener := range listeners {
+		if listener.Port() == host.Port() {
+			others = append(others, listener.Addr())
+		}
+	}
+	switch err := network.Connect(ctx, host.String()); {
+	case err == nil:
+		return portRedirected
+	case listens(others...):
+		return portOpenElsewhere
+	case !errors.Is(err, unix.ECONNREFUSED):
+		return portInconclusive
+	case len(listeners) == 0:
+		return portRefused
+	}
+	return portClosed
+}
+
+// portHistory is what the probes of the clients' ports have shown.
 type portHistory map[uint16]portRecord
 
 type portRecord struct {
-	wasOpen     bool
-	closedSince time.Time // zero while the port is open
+	// isWatched is false for a port that buoy cannot see, and for one that has been open only where no clients arrive.
+	// isInternal is set in the second case.
+	isWatched, isInternal bool
+	// wasOpen says that the port has counted as open, and wasAtFloatingIP that a socket has listened at a floating IP.
+	wasOpen, wasAtFloatingIP bool
+	closedSince              time.Time // zero while the port is open
+
+	// These fields are for fsm.PortBinds. lostBindAt is when open has last lost an address.
+	hasBinds      bool
+	open, initial fsm.AddressSet
+	lostBindAt    time.Time
 }
 
-// withStates returns the history after the probes that found these states.
-func (h portHistory) withStates(states map[uint16]portState, now time.Time) portHistory {
+// withProbes returns the history after these probes. isDirect is the result of Site.isDirect.
+func (h portHistory) withProbes(probes map[uint16]portProbe, isDirect bool, now time.Time) portHistory {
 	next := portHistory{}
-	for port, state := range states {
-		record, known := h[port]
-		switch {
-		case state == portOpen:
-			record = portRecord{wasOpen: true}
-		case state == portClosed, state == portRefused && known:
-			record.closedSince = fsm.Earliest(record.closedSince, now)
-		case !known:
-			continue
-		}
+	for port, probe := range probes {
+		record := h[port]
+		record.noteState(probe.state, isDirect, now)
+		record.noteBinds(probe, now)
 		next[port] = record
 	}
 	return next
+}
+
+// noteState records whether the port is open for any clients. A socket at another address counts only if NAT may
+// deliver them there.
+func (r *portRecord) noteState(state portState, isDirect bool, now time.Time) {
+	switch {
+	case state == portOpen, state == portRedirected, state == portOpenElsewhere && !isDirect:
+		r.isWatched, r.isInternal, r.wasOpen, r.closedSince = true, false, true, time.Time{}
+		r.wasAtFloatingIP = r.wasAtFloatingIP || state == portOpen
+	case r.wasAtFloatingIP && state != portInconclusive:
+		r.closedSince = fsm.Earliest(r.closedSince, now)
+	case state == portOpenElsewhere:
+		r.isWatched, r.isInternal, r.closedSince = false, true, time.Time{}
+	case state == portClosed && !r.isInternal, state == portRefused && r.isWatched:
+		r.isWatched, r.closedSince = true, fsm.Earliest(r.closedSince, now)
+	}
+}
+
+// noteBinds records at which floating IPs the port is open. The kernel does not know that about a redirected port.
+func (r *portRecord) noteBinds(probe portProbe, now time.Time) {
+	if !r.hasBinds {
+		r.initial = probe.bound
+	}
+	if !r.open.Without(probe.open).IsZero() {
+		r.lostBindAt = now
+	}
+	mayBeRedirected := probe.state == portRedirected || (!r.isWatched && !r.isInternal)
+	r.hasBinds = probe.hasBinds && !mayBeRedirected
+	r.open, r.initial = probe.open, r.initial.Intersect(probe.bound)
 }
 
 // toBackends returns the ports as backends. HAProxy cannot count requests at a closed port, so clients are assumed to need
@@ -98,6 +201,8 @@ func (h portHistory) toBackends(now time.Time) []fsm.Backend {
 		record := h[port]
 		b := fsm.Backend{Name: fsm.PortName(port), Port: true, State: fsm.BackendUnknown, Proven: record.wasOpen}
 		switch {
+		case !record.isWatched:
+			continue
 		case record.closedSince.IsZero():
 			b.State = fsm.BackendWorks
 		case now.Sub(record.closedSince) >= fsm.BrokenAfter:
@@ -107,4 +212,17 @@ func (h portHistory) toBackends(now time.Time) []fsm.Backend {
 		ports = append(ports, b)
 	}
 	return ports
+}
+
+// toBinds returns at which floating IPs the ports are open.
+func (h portHistory) toBinds(now time.Time) (binds []fsm.PortBinds) {
+	for _, port := range slices.Sorted(maps.Keys(h)) {
+		if record := h[port]; record.hasBinds {
+			binds = append(binds, fsm.PortBinds{
+				Port: port, Open: record.open, Initial: record.initial,
+				JustClosed: now.Sub(record.lostBindAt) < fsm.BrokenAfter,
+			})
+		}
+	}
+	return binds
 }

@@ -29,7 +29,10 @@ const (
 type Site struct {
 	Demand fsm.Demand
 	Ports  []uint16
-	Host   netip.Addr // an address of this machine at which HAProxy is expected to listen
+	// Arrivals says where the ports have to be open. Host is the member's own address, at which a connection shows
+	// whether a port is redirected.
+	Arrivals Arrivals
+	Host     netip.Addr
 	// Monitor is the monitor URL of a check with FindsMonitor.
 	Monitor FoundMonitor
 	// IsStandby says that other members have all addresses.
@@ -49,6 +52,7 @@ type Site struct {
 type tableReader struct {
 	history  proxies.History
 	ports    portHistory
+	isDirect bool // the result of Site.isDirect at the last probe of the ports
 	sessions oldSessions
 	pid      int       // the process that the history describes
 	loadedAt time.Time // when that process was first seen
@@ -75,7 +79,8 @@ type reading struct {
 	late         atomic.Bool // no check waits for the reading any more
 
 	table    proxies.Table
-	ports    map[uint16]portState
+	ports    map[uint16]portProbe
+	isDirect bool
 	sessions []network.Connection
 	at       time.Time
 	err      error
@@ -146,7 +151,7 @@ func (r *reading) run(ctx context.Context, socket string, listeners []netip.Addr
 		r.err = errNotHAProxy
 	}
 	if r.err == nil && r.request.Details {
-		r.ports = probePorts(ctx, r.site, listeners)
+		r.ports, r.isDirect = probePorts(ctx, r.site, listeners), r.site.isDirect()
 	}
 	if r.err == nil && len(r.sessionPorts) > 0 {
 		r.sessions = listSessions(r.sessionPorts)
@@ -181,7 +186,8 @@ func (t *tableReader) finishReading(ctx context.Context) {
 		t.pid, t.loadedAt = r.table.PID, r.at
 	}
 	if r.request.Details {
-		t.ports = t.ports.withStates(r.ports, r.at)
+		t.isDirect = r.isDirect
+		t.ports = t.ports.withProbes(r.ports, r.isDirect, r.at)
 	}
 	t.askSite(ctx, r.site)
 	t.servers = t.history.Servers(r.site.Demand, r.at)
@@ -200,6 +206,9 @@ func (t *tableReader) finishReading(ctx context.Context) {
 		t.service.ExpiredCertificates = r.site.ExpiredCertificates()
 	}
 	t.service.Backends = append(t.service.Backends, t.ports.toBackends(r.at)...)
+	if binds := t.ports.toBinds(r.at); len(binds) > 0 {
+		t.service.Binds = fsm.Binds{Checksum: r.site.Arrivals.Checksum, IsDirect: t.isDirect, Ports: binds}
+	}
 }
 
 // askSite notes the result of the last requests of the balancer to itself, and starts new ones if the history wants them.

@@ -57,8 +57,9 @@ func TestCertificateInTheService(t *testing.T) {
 		certificate := func(at time.Time) fsm.CertificateState { loadedAt = at; return step.state }
 		table.running = &reading{
 			request: proxies.Request{Overview: true, Details: true}, site: Site{IsStandby: true, Certificate: certificate},
-			cancel: func() {}, table: proxies.Table{PID: step.pid}, ports: map[uint16]portState{80: portOpen, 443: portOpen},
-			at: start.Add(time.Duration(second) * time.Second),
+			cancel: func() {}, table: proxies.Table{PID: step.pid},
+			ports: map[uint16]portProbe{80: {state: portOpen}, 443: {state: portOpen}},
+			at:    start.Add(time.Duration(second) * time.Second),
 		}
 		table.finishReading(t.Context())
 		http, _ := table.service.FindBackend("port 80")

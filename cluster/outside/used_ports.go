@@ -172,14 +172,15 @@ func (w *Watcher) addAbandonedPorts(used *UsedPorts, own *fsm.Report, now time.T
 	}
 }
 
-// isStillClosed reports whether the loss of the port has caused the move, and the former holder still lacks the port.
+// isStillClosed reports whether the loss of the port has caused the move, and the former holder still lacks the port
+// at some floating IP.
 func (w *Watcher) isStillClosed(move fsm.Transition, port uint16) bool {
 	if !slices.Contains(move.Failure.Names(), fsm.PortName(port)) {
 		return false
 	}
 	for id, member := range w.state.Members {
 		if report := w.state.Reports[id]; member.Name == move.From {
-			return !report.ServesPort(port)
+			return !report.ServesPort(port) || w.state.Demand.Binds.IsLacking(report.Service, port)
 		}
 	}
 	return false

@@ -168,7 +168,9 @@ func (c serviceComparison) withoutUselessPorts(standby *fsm.Service) serviceComp
 		return totalSize(slices.DeleteFunc(slices.Clone(backends), func(backend fsm.Backend) bool { return backend.Port }))
 	}
 	servedByStandby := c.servedSize - sizeWithoutPorts(c.missing) + sizeWithoutPorts(c.restored)
-	hasOpenPort := slices.ContainsFunc(standby.Backends, func(backend fsm.Backend) bool { return backend.Port && !backend.Failing })
+	hasOpenPort := slices.ContainsFunc(standby.Backends, func(backend fsm.Backend) bool {
+		return backend.Port && (!backend.Failing || backend.IsPartlyOpen())
+	})
 	switch {
 	case c.servedSize == 0 && servedByStandby > 0 && hasOpenPort:
 		c.missing, c.broken, c.uncheckedSize = nil, nil, 0

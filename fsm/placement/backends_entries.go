@@ -20,7 +20,8 @@ func (p *placer) backendEntries() (entries []fsm.Command) {
 	demand, due := withReportedBackends(p.Demand, reported, p.now)
 	demand.Failed = p.failedMembers
 	due = due || !slices.EqualFunc(demand.Failed, p.Demand.Failed, isSameFailedMember)
-	if demand, changed := p.withMembersServingOnlyErrors(demand); due || changed {
+	demand, bindsChanged := p.withExpectedBinds(demand)
+	if demand, changed := p.withMembersServingOnlyErrors(demand); due || changed || bindsChanged {
 		entries = append(entries, fsm.Command{Demand: &demand})
 	}
 	for _, candidate := range p.Members {

@@ -35,6 +35,7 @@ type Decision struct {
 func Decide(view View, now time.Time) Decision {
 	view.Members = slices.Clone(view.Members)
 	view.exemptFromVote() // the members of a pair need no Raft vote
+	view.compareBinds()
 	view.compareCertificates()
 	view.countExpiredCertificates()
 	view.findMissingPorts()

@@ -26,7 +26,8 @@ func (p *placer) servesSomeClients(addr Address, holder Candidate) bool {
 	hasNoneOrWorking := func(isPort bool) bool {
 		isOfKind := func(backend fsm.Backend) bool { return backend.Port == isPort }
 		mayWork := func(backend fsm.Backend) bool {
-			return isOfKind(backend) && (backend.State != fsm.BackendBroken || answersFromBackup(backend))
+			servesSome := answersFromBackup(backend) || backend.IsPartlyOpen()
+			return isOfKind(backend) && (backend.State != fsm.BackendBroken || servesSome)
 		}
 		return slices.ContainsFunc(used, mayWork) || !slices.ContainsFunc(used, isOfKind)
 	}
@@ -58,7 +59,9 @@ func (c Candidate) withoutDifferences(broken []fsm.Backend) []fsm.Backend {
 	return slices.DeleteFunc(slices.Clone(broken), func(backend fsm.Backend) bool {
 		own, _ := service.FindBackend(backend.Name)
 		if own.Port {
-			isOpen := func(other fsm.Backend) bool { return other.Port && other.State != fsm.BackendBroken }
+			isOpen := func(other fsm.Backend) bool {
+				return other.Port && (other.State != fsm.BackendBroken || other.IsPartlyOpen())
+			}
 			return own.Failing && slices.ContainsFunc(service.Backends, isOpen) // An expired certificate does not set Failing.
 		}
 		isIntended := own.State == fsm.BackendAbsent || own.State == fsm.BackendShut || own.Weightless

@@ -176,6 +176,8 @@ type View struct {
 	// Memory must be copied from this leader's previous Decision. It is zero for the first call.
 	Memory Memory
 
+	// expectedBinds is the next value of Demand.Binds. Decide fills it in.
+	expectedBinds fsm.Binds
 	// certificatesDiffer is true if some member's TLS certificate is in a worse state than that of an eligible member.
 	// Decide fills it in.
 	certificatesDiffer bool

@@ -46,9 +46,11 @@ func FirstNames(names []string) []string { return names[:min(len(names), fsm.Max
 
 // clientErrorsFinding returns why the clients of a holder whose HAProxy runs get errors.
 func (s Status) clientErrorsFinding(v placement.Verdict, m Member) Finding {
-	var ports, down, failing []string
+	var ports, endpoints, down, failing []string
 	for _, b := range v.Failing {
 		switch {
+		case b.IsPartlyOpen():
+			endpoints = append(endpoints, b.Name+" of "+b.ClosedAt.String())
 		case b.Port:
 			ports = append(ports, b.Name)
 		case b.State == fsm.BackendBroken && !b.Observed:
@@ -63,7 +65,7 @@ func (s Status) clientErrorsFinding(v placement.Verdict, m Member) Finding {
 	adviceReadLog := remedy.Advise("look in HAProxy's log there for timeouts, overloaded servers, and rules that deny requests")
 	everywhere, isEverywhere := s.serversDownEverywhereFinding(m, down)
 	switch {
-	case isEverywhere && len(ports) == 0 && !v.Stopped:
+	case isEverywhere && len(ports)+len(endpoints) == 0 && !v.Stopped:
 		return everywhere
 	case v.NoServer:
 		return DescribeCheck(m.ID, fsm.Check{Cause: fsm.CauseNoBackends, Missing: m.Report.WorstCheck().Missing}).withCode(NoServer)
@@ -77,6 +79,11 @@ func (s Status) clientErrorsFinding(v placement.Verdict, m Member) Finding {
 	case len(ports) > 0:
 		return newFinding("ports closed", "HAProxy does not listen at %s on {subject}", fsm.ListBackends(ports)).
 			Advise("correct the bind lines in haproxy.cfg there. If the port is retired, correct ports in buoy.yaml on each balancer: %s", remedy.Setup)
+	case len(endpoints) > 0:
+		closed := fsm.ListNames(endpoints, len(endpoints))
+		return newFinding("ports closed", "HAProxy does not listen at %s on {subject}", closed).
+			Advise("correct the bind lines in haproxy.cfg there. " +
+				"If the service has left that address, remove its bind on each balancer")
 	case len(down) > 0:
 		return newFinding("servers down", "HAProxy on {subject} has no working server for %s", fsm.ListBackends(down)).WithAdvice(adviceStartServers)
 	case len(failing) > 0:

@@ -15,7 +15,8 @@ import (
 const (
 	// healthRefreshInterval is how often the output of the checks is updated while their states do not change.
 	healthRefreshInterval = time.Second
-	// firstReadingTimeout limits the wait for haproxy.cfg, which may be on a dead disk.
+	// firstReadingTimeout limits a starting daemon's wait for haproxy.cfg, which may be on a dead disk, and for the
+	// metadata service.
 	firstReadingTimeout = time.Second
 )
 
@@ -84,7 +85,8 @@ func (p *parts) currentSite() healthcheck.Site {
 	ports, host := p.node.Ports()
 	monitor := p.defaultMonitor.current()
 	return healthcheck.Site{
-		Demand: p.node.Demand(), Ports: ports, Host: host, IsStandby: p.node.IsStandby(), Monitor: monitor,
+		Demand: p.node.Demand(), Ports: ports, Arrivals: p.arrivals.current(), Host: host,
+		IsStandby: p.node.IsStandby(), Monitor: monitor,
 		Ask: p.askOwnBalancer, Certificate: p.certificates.refreshState, ExpiredCertificates: p.certificates.countExpired,
 	}
 }

@@ -38,6 +38,7 @@ type installationWatcher struct {
 	// leaderUnreached gets a signal when the leader could not be asked, so that its port is tested at once.
 	leaderUnreached chan<- struct{}
 	reportPorts     func(*fsm.ClientPorts)
+	arrivals        *arrivalCache
 	monitor         *monitorTracker
 	sites           *wiring.HAProxySites
 	log             hclog.Logger
@@ -45,7 +46,6 @@ type installationWatcher struct {
 
 	ports      portTracker
 	isTooLarge bool         // haproxy.cfg was, at the last attempt to read it
-	localAddrs []netip.Addr // the local address of each floating IP; nil until the metadata service has answered
 	seen       []netip.Addr // the local addresses that have been on an interface of this machine
 }
 
@@ -66,15 +66,11 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	if cfg.Node.Role == config.RoleWitness {
 		return found
 	}
-	if w.localAddrs == nil {
-		if localAddrs, err := wiring.LocalAddrs(ctx, cfg); err == nil {
-			w.localAddrs = localAddrs
-		}
-	}
+	localAddrs := w.arrivals.fetch(ctx, cfg)
 	defer processors.Borrow()() // The questions below take long with thousands of binds.
 	process, cause := findHAProxyState(w.checks())
 	in := hostcheck.Installation{
-		Config: cfg, LocalAddrs: w.localAddrs, HAProxy: w.readHAProxy(process), Cause: cause,
+		Config: cfg, LocalAddrs: localAddrs, HAProxy: w.readHAProxy(process), Cause: cause,
 		Balancers: hostcheck.Balancers(status), BridgeInUse: status.BridgeInUse(),
 	}
 	// When HAProxy has died, even while its file was parsed, the failover needs the ports that it had.
@@ -89,7 +85,7 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	if !isMember {
 		return found
 	}
-	found = slices.Concat(found, w.trackLocalAddrs(cfg), in.CompareWithCheck())
+	found = slices.Concat(found, w.trackLocalAddrs(cfg, localAddrs), in.CompareWithCheck())
 	if state, known := in.JudgeBridge(); known {
 		found = append(found, in.CheckBridge(state)...)
 	}
@@ -114,11 +110,11 @@ func (w *installationWatcher) readHAProxy(process int) *haproxycfg.Running {
 // trackLocalAddrs records which local addresses this machine has. It returns a finding for each address that the machine
 // has lost, or that its systemd unit should have added. Other missing addresses are no fault, because NAT may translate
 // them.
-func (w *installationWatcher) trackLocalAddrs(cfg *config.Config) (found []view.Finding) {
+func (w *installationWatcher) trackLocalAddrs(cfg *config.Config, localAddrs []netip.Addr) (found []view.Finding) {
 	if cfg.Provider.Cloud == nil {
 		return nil // Only the holder has the address.
 	}
-	for i, local := range w.localAddrs {
+	for i, local := range localAddrs {
 		ip, wasHere := cfg.FloatingIPs[i], slices.Contains(w.seen, local)
 		switch isHere := network.IsOwn(local); {
 		case isHere && !wasHere:

@@ -48,13 +48,13 @@ func watchSite(t *testing.T, size int) *watchedSite {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := &config.Config{Node: config.Node{ID: "lb1", Advertise: at}}
+	cfg := &config.Config{Node: config.Node{ID: "lb1", Advertise: at}, FloatingIPs: []netip.Addr{at.Addr()}}
 	s.installationWatcher = installationWatcher{
 		config: func() *config.Config { return cfg }, status: func(context.Context) view.Status { return view.Status{} },
 		checks:      func() []healthcheck.Status { return []healthcheck.Status{{Process: s.process}} },
 		reportPorts: func(ports *fsm.ClientPorts) { s.reported = append(s.reported, ports) },
 		monitor:     &monitorTracker{log: hclog.NewNullLogger()}, sites: new(wiring.HAProxySites), hasRead: func() {},
-		log: hclog.New(&hclog.LoggerOptions{Output: &s.logged}), localAddrs: []netip.Addr{at.Addr()},
+		log: hclog.New(&hclog.LoggerOptions{Output: &s.logged}), arrivals: new(arrivalCache),
 	}
 	return s
 }
