@@ -41,6 +41,8 @@ type CompareOptions struct {
 	// Private is the address at which the other members reach this member. Requests to the local balancer go there if this
 	// machine does not have the address at which clients would arrive.
 	Private netip.Addr
+	// Loopback is where the local balancer may have binds for buoy's own requests. It may be the zero Addr.
+	Loopback netip.Addr
 	// Locate looks up the addresses of this machine and of the cloud's API. If Locate is nil, the Comparer contacts only the
 	// local balancer.
 	Locate func(context.Context) Location
@@ -103,7 +105,6 @@ func (c *Comparer) Compare(ctx context.Context, ip, public netip.Addr, ports []u
 	defer wg.Wait()
 	ctx, cancel := context.WithTimeout(ctx, c.timeouts.round)
 	defer cancel()
-	localAddr := c.chooseLocalAddress(ip)
 	holder, probeKind := c.chooseHolderAddress(ip, public)
 	round := placement.Round{Way: probeKind, Ports: make([]placement.PortGrades, len(ports))}
 
@@ -119,7 +120,7 @@ func (c *Comparer) Compare(ctx context.Context, ip, public netip.Addr, ports []u
 	var requests sync.WaitGroup
 	for i, port := range ports {
 		requests.Go(func() {
-			local := netip.AddrPortFrom(localAddr, port)
+			local := c.chooseLocalEndpoint(ip, port)
 			req := request{c.findProtocol(ctx, local, site), site, ip}
 			round.Ports[i] = c.comparePort(ctx, req, local, holder, stopAPITest)
 		})
@@ -164,20 +165,6 @@ func (c *Comparer) comparePort(
 	defer time.AfterFunc(c.timeouts.holderMargin, stopHolder).Stop()
 	wg.Wait()
 	return grades
-}
-
-// chooseLocalAddress returns the address for requests to the local balancer. It prefers the address at which clients of the
-// floating IP would arrive, because HAProxy may bind only there. If this machine does not have that address, it returns the
-// member's private address.
-func (c *Comparer) chooseLocalAddress(ip netip.Addr) netip.Addr {
-	local, known := c.location.Load().LocalAddrs[ip]
-	if !known {
-		local = ip
-	}
-	if c.options.Locate != nil && c.isLocal(local) {
-		return local
-	}
-	return c.options.Private
 }
 
 // chooseHolderAddress returns the address for requests to the holder, and which kind of address that is: the floating IP ip if

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -257,4 +258,32 @@ func TestComparerLocatesOnlyWithTheKey(t *testing.T) {
 			t.Errorf("after %d calls, the location is %+v", calls.Load(), comparer.location.Load())
 		}
 	})
+}
+
+// TestOwnRequestsGoWhereThePortIsOpen has a site at the second floating IP, with a further bind on loopback.
+func TestOwnRequestsGoWhereThePortIsOpen(t *testing.T) {
+	first, second, loopback := netip.MustParseAddr("127.0.4.1"), netip.MustParseAddr("127.0.4.2"), netip.MustParseAddr("127.0.4.3")
+	var port uint16
+	for _, ip := range []netip.Addr{second, loopback} {
+		l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, port)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		port = netip.MustParseAddrPort(l.Addr().String()).Port()
+	}
+	for isHolder, want := range map[bool]netip.Addr{true: second, false: loopback} {
+		comparer := NewComparer(CompareOptions{
+			Private: netip.MustParseAddr("127.0.4.9"), Loopback: loopback,
+			Locate: func(context.Context) Location {
+				return Location{LocalAddrs: map[netip.Addr]netip.Addr{first: first, second: second}}
+			},
+			Protocol: func(netip.AddrPort) (Protocol, bool) { return Protocol{}, false },
+		})
+		comparer.lookupRoute = func(_, _ netip.Addr) (network.Route, error) { return network.Route{Local: isHolder}, nil }
+		comparer.updateLocation(t.Context())
+		if got := comparer.chooseLocalEndpoint(first, port); got.Addr() != want {
+			t.Errorf("holder %v: the requests go to %v, want %v", isHolder, got, want)
+		}
+	}
 }

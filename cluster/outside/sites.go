@@ -1,12 +1,15 @@
 package outside
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
 
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/network"
 )
 
 // This file contains the HTTP requests that buoy sends only to the HAProxy on its own machine. They serve a health check that
@@ -42,17 +45,55 @@ func (c *Comparer) listSites(limit int) []string {
 	return append([]string{""}, names[:min(len(names), limit)]...)
 }
 
+// chooseLocalEndpoint returns where to send the local balancer a request for this port. It prefers the address at which
+// clients of the floating IP ip would arrive, because HAProxy may bind only there, and then that of another floating IP
+// that has the port. A machine that lacks these addresses uses a bind on loopback, or the member's private address.
+func (c *Comparer) chooseLocalEndpoint(ip netip.Addr, port uint16) netip.AddrPort {
+	private := netip.AddrPortFrom(c.options.Private, port)
+	if c.options.Locate == nil {
+		return private
+	}
+	localAddrs := c.location.Load().LocalAddrs
+	preferred := cmp.Or(localAddrs[ip], ip)
+	candidates := append([]netip.Addr{preferred}, slices.SortedFunc(maps.Values(localAddrs), netip.Addr.Compare)...)
+	for i, listener := range findListeners(candidates, port) {
+		if listener.IsValid() && c.isLocal(candidates[i]) {
+			return netip.AddrPortFrom(candidates[i], port)
+		}
+	}
+	if c.isLocal(preferred) {
+		return netip.AddrPortFrom(preferred, port) // The port is closed or redirected.
+	}
+	loopback := c.options.Loopback
+	if _, servesPrivate := c.options.Protocol(private); !servesPrivate && loopback.IsValid() {
+		if slices.Contains(findListeners([]netip.Addr{loopback}, port), loopback) {
+			return netip.AddrPortFrom(loopback, port)
+		}
+	}
+	return private
+}
+
+// findListeners is [network.Sockets.FindListeners]. It returns nothing if the kernel cannot be queried.
+func findListeners(ips []netip.Addr, port uint16) []netip.Addr {
+	sockets, err := network.OpenSockets()
+	if err != nil {
+		return nil
+	}
+	defer sockets.Close()
+	listeners, _ := sockets.FindListeners(ips, port)
+	return listeners
+}
+
 // askLocalBalancer sends the local balancer a request for each host name in sites, at each of the ports that speaks HTTP, all in
 // parallel. It returns the outcomes in no particular order.
 func (c *Comparer) askLocalBalancer(ctx context.Context, ip netip.Addr, ports []uint16, sites []string) (answers []localAnswer) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeouts.local)
 	defer cancel()
-	localAddr := c.chooseLocalAddress(ip)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, port := range ports {
 		wg.Go(func() {
-			endpoint := netip.AddrPortFrom(localAddr, port)
+			endpoint := c.chooseLocalEndpoint(ip, port)
 			protocol := c.findProtocol(ctx, endpoint, sites[len(sites)-1])
 			if !protocol.HTTP {
 				return

@@ -98,6 +98,13 @@ func IsConfigured(ip netip.Addr) bool {
 	})
 }
 
+// ListMigrated returns the addresses that setup has found in keepalived's configuration. The list outlasts the
+// hand-over.
+func ListMigrated() []netip.Addr { return readList("").ips }
+
+// ListConfigured returns the addresses that the configuration of k shows to this process.
+func (k Keepalived) ListConfigured() []netip.Addr { return k.readConfig("").ips }
+
 // movedIPs is what keepalived's configuration or setup's list says.
 type movedIPs struct {
 	ips        []netip.Addr

@@ -27,7 +27,7 @@ func (t *targets) findFaults(now time.Time, unlisted ...uint16) (found []fsm.Rel
 			address := netip.AddrPortFrom(peer.address, port)
 			p := t.results[address]
 			isExcused := classifyFault(p.err) == fsm.RelayRefused && slices.Contains(unlisted, port)
-			if p.isFault(now) && !isExcused {
+			if peer.offers(port) && p.isFault(now) && !isExcused {
 				text, _ := remedy.Split(p.err)
 				found = append(found, fsm.RelayFault{Member: peer.name, At: address, Kind: classifyFault(p.err), Error: text, Process: peer.process})
 				break

@@ -2,14 +2,22 @@ package bridge
 
 import (
 	"fmt"
+	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/buoy-lb/buoy/internal/network"
+	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -149,4 +157,49 @@ func TestE2EPortAtTheClientsAddressCounts(t *testing.T) {
 	s.startDaemon()
 	s.startBridge("")
 	s.waitLog("ports=[80, 443, 8000]")
+}
+
+// TestPortIsRelayedOnlyAtItsFloatingIP: the bridge must not offer a service at the address of another.
+func TestPortIsRelayedOnlyAtItsFloatingIP(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.5.2:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	sockets, err := network.OpenSockets()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sockets.Close()
+	bound := netip.MustParseAddrPort(l.Addr().String())
+	b, ports := &Bridge{}, []uint16{bound.Port()}
+	b.ports.Store(&ports)
+	b.localAddrs.Store(&[]netip.Addr{netip.MustParseAddr("127.0.5.1"), bound.Addr()})
+	for _, when := range []string{"while HAProxy listens", "after HAProxy has died"} {
+		b.noteOpenAddresses(sockets, ports)
+		if got := *b.clientAddrs.Load(); !slices.Equal(got, []netip.AddrPort{bound}) {
+			t.Errorf("%s, the bridge relays the clients of %v", when, got)
+		}
+		l.Close()
+	}
+}
+
+// TestUnbridgedPortGetsNoConnection: another program than HAProxy may answer there.
+func TestUnbridgedPortGetsNoConnection(t *testing.T) {
+	all := newTargets([]uint16{80, 3306}, prober{}, hclog.NewNullLogger())
+	member := view.Member{ID: "lb2", Address: "10.114.0.3:7400", Eligible: true, UnbridgedPorts: []uint16{3306}}
+	all.setPeers(rankPeers(view.Status{Members: []view.Member{member}}, nil))
+	database := netip.MustParseAddrPort("10.114.0.3:3306")
+	due := all.findDuePorts(time.Now())
+	if _, isProbed := due[database]; isProbed || len(due) != 1 {
+		t.Errorf("the bridge probes %v", due)
+	}
+	all.recordResult(database, dialect{}, nil) // from before the member has reported its ports
+	if found := all.findForPorts(3306); len(found) > 0 {
+		t.Errorf("the bridge relays to %v", found)
+	}
+	all.recordResult(database, dialect{}, syscall.ECONNREFUSED)
+	if faults := all.findFaults(time.Now().Add(2 * faultDelay)); len(faults) > 0 {
+		t.Errorf("the bridge reports %v", faults)
+	}
 }

@@ -82,7 +82,7 @@ func (t *targets) findDuePorts(now time.Time) map[netip.AddrPort]probeResult {
 			if !probed {
 				last.dialect.tls = port == 443
 			}
-			if p.healthy && !last.due.After(now) && !errors.Is(last.err, errSpeaksFirst) {
+			if p.healthy && p.offers(port) && !last.due.After(now) && !errors.Is(last.err, errSpeaksFirst) {
 				due[address] = last
 			}
 		}

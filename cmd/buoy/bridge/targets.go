@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -30,7 +31,11 @@ type peer struct {
 	clientsFail bool       // clients get errors there, as without servers
 	isAvoided   bool       // placement knows that it serves clients worse than another peer
 	process     int        // the ID of HAProxy's process there; 0 if it is not known
+	unbridged   []uint16   // the ports at which another program than HAProxy may answer there
 }
+
+// offers reports whether HAProxy on the peer may be listening at port.
+func (p peer) offers(port uint16) bool { return !slices.Contains(p.unbridged, port) }
 
 // rankPeers returns the peers in the daemon's status, in the order that placement has chosen. Members that the status does not
 // rank, as without a leader, follow in the order of last. If the status does not know a member's health or process, the value
@@ -63,9 +68,14 @@ func rankPeers(s view.Status, last []peer) []peer {
 				healthy = old.healthy
 			}
 			healthy = healthy && m.Drain == nil
+			unbridged := m.UnbridgedPorts
+			if m.State == view.StateUnreachable {
+				unbridged = old.unbridged
+			}
 			peers = append(peers, peer{
 				name: m.ID, address: at.Addr().Unmap(), healthy: healthy, clientsFail: m.ClientsFail,
 				isAvoided: slices.Contains(avoided, m.ID) || (len(ranking) == 0 && old.isAvoided), process: cmp.Or(m.Process, old.process),
+				unbridged: unbridged,
 			})
 		}
 	}
@@ -102,7 +112,7 @@ func (t *targets) setPeers(peers []peer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, changed := range peers {
-		if slices.Contains(t.peers, changed) {
+		if slices.ContainsFunc(t.peers, func(p peer) bool { return reflect.DeepEqual(p, changed) }) {
 			continue
 		}
 		for address, p := range t.results {
@@ -141,7 +151,7 @@ func (t *targets) findForPorts(ports ...uint16) []target {
 		for _, port := range ports {
 			address := netip.AddrPortFrom(p.address, port)
 			result, probed := t.results[address]
-			if !p.healthy || !probed || result.err != nil {
+			if !p.healthy || !p.offers(port) || !probed || result.err != nil {
 				continue
 			}
 			to := target{name: p.name, address: address, header: !result.dialect.noHeader && !t.proxied[port]}

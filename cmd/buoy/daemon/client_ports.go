@@ -21,6 +21,7 @@ type portTracker struct {
 type portSource interface {
 	ListClientPorts() (ranges [][2]uint16, known bool)
 	ListDefaultPorts() []uint16
+	ListUnbridgedPorts() []uint16
 }
 
 // update returns the ports of the HAProxy with this process ID, or nil if they are not known. A process can gain ports, when a frontend
@@ -33,6 +34,7 @@ func (t *portTracker) update(process int, file portSource, isHolder bool) *fsm.C
 	losesPort := slices.ContainsFunc(t.ports.Served, func(r [2]uint16) bool { return !slices.Contains(ranges, r) })
 	if known && len(ranges) <= maxPortRanges && (process != t.process || !losesPort) {
 		t.process, t.ports.Served, t.ports.Default = process, ranges, file.ListDefaultPorts()
+		t.ports.Unbridged = file.ListUnbridgedPorts()
 	}
 	if process == 0 || process != t.process {
 		return nil

@@ -14,6 +14,8 @@ type fakePortSource struct {
 
 func (f fakePortSource) ListClientPorts() ([][2]uint16, bool) { return f.ranges, f.known }
 
+func (fakePortSource) ListUnbridgedPorts() []uint16 { return nil }
+
 func (f fakePortSource) ListDefaultPorts() (ports []uint16) {
 	for _, ends := range f.ranges {
 		ports = append(ports, ends[0])
@@ -42,14 +44,14 @@ func TestPortTracker(t *testing.T) {
 		isHolder bool
 		want     string
 	}{
-		{"a standby", 10, 80, false, "&{[[80 80]] [] [80]}"},
-		{"it gets the address", 10, 80, true, "&{[[80 80]] [80] [80]}"},
-		{"an edit without a reload", 10, 81, true, "&{[[80 80]] [80] [80]}"},
-		{"a reload, and a move right after it", 11, 81, false, "&{[[81 81]] [80 81] [81]}"},
-		{"a reload on the standby", 12, 82, false, "&{[[82 82]] [80 81] [82]}"},
+		{"a standby", 10, 80, false, "&{[[80 80]] [] [80] []}"},
+		{"it gets the address", 10, 80, true, "&{[[80 80]] [80] [80] []}"},
+		{"an edit without a reload", 10, 81, true, "&{[[80 80]] [80] [80] []}"},
+		{"a reload, and a move right after it", 11, 81, false, "&{[[81 81]] [80 81] [81] []}"},
+		{"a reload on the standby", 12, 82, false, "&{[[82 82]] [80 81] [82] []}"},
 		{"HAProxy is down", 0, 0, false, "<nil>"},
 		{"the file cannot be read", 13, 0, false, "<nil>"},
-		{"it can be read again", 13, 83, false, "&{[[83 83]] [80 81] [83]}"},
+		{"it can be read again", 13, 83, false, "&{[[83 83]] [80 81] [83] []}"},
 	} {
 		read := fakePortSource{[][2]uint16{{step.port, step.port}}, step.port > 0}
 		if got := fmt.Sprint(tracker.update(step.process, read, step.isHolder)); got != step.want {

@@ -92,6 +92,10 @@ func (d *doctor) probeRelays(ctx context.Context, others []view.Member) []Findin
 // probeRelay probes whether clients can be relayed to one port of the balancer m.
 func (d *doctor) probeRelay(ctx context.Context, m view.Member, port uint16) Finding {
 	const check = "bridge"
+	if slices.Contains(m.UnbridgedPorts, port) {
+		const format = "clients of port %d cannot be relayed to %s, whose HAProxy cannot have that port at its private address"
+		return newSkipped(check, fmt.Sprintf(format, port, m.ID))
+	}
 	at := netip.AddrPortFrom(privateAddress(m), port)
 	switch err := bridge.Probe(ctx, d.Config, at); {
 	case err == nil:

@@ -30,8 +30,9 @@ func (d *doctor) examineListeners(ctx context.Context) []Finding {
 			"the ports on which clients connect are not known: neither ports nor the URL of a check names one"))
 	}
 	if d.Config.Provider.Cloud != nil { // Only with a cloud is the local address of a floating IP known.
+		bound := d.findBoundPorts(ctx)
 		for _, ip := range d.Config.FloatingIPs {
-			found = append(found, d.examineLocalAddr(ctx, ip)...)
+			found = append(found, d.examineLocalAddr(ctx, ip, bound)...)
 		}
 	}
 	return slices.Concat(found, d.examineAdvertisedAddr(ctx), d.examineSitePorts(len(defaults) > 0))
@@ -77,9 +78,38 @@ func (d *doctor) examineSitePorts(findsPorts bool) []Finding {
 	return []Finding{f}
 }
 
+// findBoundPorts returns the clients' ports that have a bind of their own at some floating IP. The service at such a port
+// is not meant for the other floating IPs.
+func (d *doctor) findBoundPorts(ctx context.Context) (bound []uint16) {
+	provider, err := d.provider()
+	if err != nil {
+		return nil // examineProvider reports the error.
+	}
+	localAddrs := slices.Clone(d.Config.FloatingIPs)
+	if t, ok := provider.(assigner.Translator); ok {
+		for i, ip := range localAddrs {
+			if localAddrs[i], _, err = t.LocalAddr(ctx, ip); err != nil {
+				return nil // examineLocalAddr reports the error.
+			}
+		}
+	}
+	sockets, err := network.OpenSockets()
+	if err != nil {
+		return nil
+	}
+	defer sockets.Close()
+	isBound := func(listener netip.Addr) bool { return listener.IsValid() && !listener.IsUnspecified() }
+	for _, port := range d.Config.Ports {
+		if listeners, _ := sockets.FindListeners(localAddrs, port); slices.ContainsFunc(listeners, isBound) {
+			bound = append(bound, port)
+		}
+	}
+	return bound
+}
+
 // examineLocalAddr examines whether this machine has the local address of ip, and whether the load balancer listens
-// there.
-func (d *doctor) examineLocalAddr(ctx context.Context, ip netip.Addr) []Finding {
+// there. bound is the result of findBoundPorts.
+func (d *doctor) examineLocalAddr(ctx context.Context, ip netip.Addr, bound []uint16) []Finding {
 	const check = "arrival"
 	provider, err := d.provider()
 	if err != nil {
@@ -96,24 +126,26 @@ func (d *doctor) examineLocalAddr(ctx context.Context, ip netip.Addr) []Finding 
 	case (local == ip || anchor) && !network.IsOwn(local):
 		return []Finding{d.convertFinding(check, hostcheck.MissingAddress(d.Config.Node.ID, ip, local))}
 	case local == ip, anchor:
-		return d.examineFrontends(ctx, ip, local)
+		return d.examineFrontends(ctx, ip, local, bound)
 	}
 	if _, replaces := provider.(assigner.PublicAddresser); replaces { // No machine of such a cloud has an anchor address.
-		return d.examineFrontends(ctx, ip, local)
+		return d.examineFrontends(ctx, ip, local, bound)
 	}
 	custom := newOK(check, "packets to %s arrive at the public address %s: this %s has no anchor address, as with a custom image",
 		ip, local, clouds.Of(d.Config.Provider.Kind).Noun)
-	return append([]Finding{custom}, d.examineFrontends(ctx, ip, local)...)
+	return append([]Finding{custom}, d.examineFrontends(ctx, ip, local, bound)...)
 }
 
 // examineFrontends examines whether the load balancer listens on the clients' ports at local, the local address of ip.
-func (d *doctor) examineFrontends(ctx context.Context, ip, local netip.Addr) []Finding {
+func (d *doctor) examineFrontends(ctx context.Context, ip, local netip.Addr, bound []uint16) []Finding {
 	const check = "arrival"
 	var found []Finding
 	for _, port := range d.Config.Ports {
 		switch at := netip.AddrPortFrom(local, port).String(); {
 		case canConnect(ctx, at):
 			found = append(found, newOK(check, "%s listens at %s, where packets to %s arrive", d.describeBalancer(), at, ip))
+		case slices.Contains(bound, port):
+			// The port belongs to another floating IP.
 		case !d.passesAnyCheck():
 			return []Finding{newSkipped(check, d.describeBalancer()+" does not pass its check, so its ports were not tested")}
 		default:
@@ -139,7 +171,8 @@ func (d *doctor) examineAdvertisedAddr(ctx context.Context) []Finding {
 	}
 	var found []Finding
 	for _, port := range d.Config.Ports {
-		if at := netip.AddrPortFrom(d.Config.Node.Advertise.Addr(), port).String(); !canConnect(ctx, at) && d.passesAnyCheck() {
+		at := netip.AddrPortFrom(node.Advertise.Addr(), port).String()
+		if !canConnect(ctx, at) && d.passesAnyCheck() && !slices.Contains(d.installation().ListUnbridgedPorts(), port) {
 			found = append(found, newWarning("arrival", d.listenRemedy(at),
 				"%s does not listen at %s, where the other members check it while the daemon restarts", d.describeBalancer(), at))
 		}

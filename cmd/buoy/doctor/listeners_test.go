@@ -166,3 +166,11 @@ func TestArrivalGivesNoAdviceOnAGuess(t *testing.T) {
 		})
 	}
 }
+
+// TestArrivalOfAPortOfAnotherFloatingIP has a cloud in which the clients arrive at the floating IPs themselves.
+func TestArrivalOfAPortOfAnotherFloatingIP(t *testing.T) {
+	d := arrivalDoctor(t, dotest.Droplet{})
+	d.provider = func() (assigner.Provider, error) { return struct{ assigner.Provider }{}, nil }
+	d.Config.FloatingIPs = []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr(elsewhere)}
+	d.wantArrival(t, "ok HAProxy listens at 127.0.0.1:")
+}

@@ -121,7 +121,7 @@ func TestNoRuleForAnAddressThatAMoveReleases(t *testing.T) {
 func TestArrivalAtThePrivateAddress(t *testing.T) {
 	n := newEC2Node(t, awstest.ReadWrite)
 	n.Ports = []uint16{netip.MustParseAddrPort(n.api.Listener.Addr().String()).Port()}
-	found := newDoctor(Node{Config: n.Config}).examineLocalAddr(t.Context(), elasticIP)
+	found := newDoctor(Node{Config: n.Config}).examineLocalAddr(t.Context(), elasticIP, nil)
 	if len(found) != 1 || found[0].State != OK || !strings.Contains(found[0].Found, "listens at 127.0.0.1:") {
 		t.Errorf("%+v", found)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
+	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/proc"
 )
@@ -40,11 +41,10 @@ func (d *doctor) describeStepsToCheck(ctx context.Context, process proc.Process)
 	if err != nil || addrErr != nil { // Any particular socket or port would be a guess.
 		return "add that check and `ports`: /usr/share/doc/buoy/docs/from-keepalived.md#the-check-of-haproxy"
 	}
-	plan := haproxy.ProposeToShow(haproxycfg.Host{
-		Private: d.Config.Node.Advertise.Addr(), LocalAddrs: localAddrs, Ports: d.Config.Ports, SocketDir: haproxycfg.FindSocketDir(),
-		OnOtherInterfaces: d.Config.ListOtherIPs(),
-		CanOpenSocket:     func(socket string) bool { return unix.Access(socket, unix.W_OK) == nil },
-	})
+	host := hostcheck.Installation{Config: d.Config, LocalAddrs: localAddrs}.HAProxyHost()
+	host.SocketDir = haproxycfg.FindSocketDir()
+	host.CanOpenSocket = func(socket string) bool { return unix.Access(socket, unix.W_OK) == nil }
+	plan := haproxy.ProposeToShow(host)
 	if len(plan.Ports) == 0 {
 		return ""
 	}
@@ -53,7 +53,7 @@ func (d *doctor) describeStepsToCheck(ctx context.Context, process proc.Process)
 	}
 	lines := strings.ReplaceAll("\n"+strings.TrimSpace(own.FormatCheckAndPorts(d.Config.Checks)), "\n", "\n  ")
 	steps := fmt.Sprintf("merge this into `checks` and `ports` in %s, and run \"sudo buoy reload\":%s", d.Path, lines)
-	if diff := strings.TrimRight(plan.String(), "\n"); diff != "" {
+	if diff := strings.TrimRight(plan.String()+plan.DescribeEffects(), "\n"); diff != "" {
 		return fmt.Sprintf("change %s, and run \"sudo systemctl reload haproxy\":\n%s\nThen %s", haproxy.Path, diff, steps)
 	}
 	return steps

@@ -16,7 +16,7 @@ const signature = "# buoy setup --bridge"
 type BridgeState struct {
 	NoClients        bool // no frontend serves clients of the floating IPs, so the bridge cannot help
 	Begun            bool // the file has a line for the PROXY protocol from other balancers
-	LacksBind        bool // a port is not open at the private address
+	LacksBind        bool // a port is not open at the private address, although it could be
 	LacksHeader      bool // a frontend certainly does not expect the PROXY protocol from each other balancer
 	MisjudgesClients bool // rules would take relayed clients for the balancer that relays them
 	// addresses that setup's lines allow to send the PROXY protocol, but that are not balancers
@@ -28,16 +28,26 @@ type BridgeState struct {
 func (r *Running) JudgeBridge(h Host, balancers []netip.Addr) (state BridgeState, ok bool) {
 	all := h.listBalancers(balancers)
 	question := fmt.Sprint(h.Private, h.LocalAddrs, h.Ports, h.Ports == nil, all)
-	return searchText(r, &r.bridge, question, func(f *file) BridgeState { return f.judgeBridge(h, all) })
+	state, ok = searchText(r, &r.bridge, question, func(f *file) BridgeState { return f.judgeBridge(h, all) })
+	if ok {
+		sites := r.parse().findClientBinds(h)
+		state.LacksBind = lacksPrivateBind(sites, r.newPortOwners(h, sites, nil))
+	}
+	return state, ok
 }
 
-// judgeBridge is JudgeBridge for the result of listBalancers.
+// lacksPrivateBind reports whether one of the sites is not bound at the private address, although it could be.
+func lacksPrivateBind(sites []bind, owners *portOwners) bool {
+	return slices.ContainsFunc(sites, func(b bind) bool {
+		return owners.file.lacksBind(b, owners.host.Private) && owners.findPrivateObstacle(b) == ""
+	})
+}
+
+// judgeBridge is JudgeBridge for the result of listBalancers. It leaves out LacksBind, which does not depend on the
+// file alone.
 func (f *file) judgeBridge(h Host, all []netip.Addr) (state BridgeState) {
 	sites, others := f.findClientBinds(h), excludeAddr(all, h.Private)
 	state.NoClients = len(sites) == 0
-	state.LacksBind = slices.ContainsFunc(sites, func(b bind) bool {
-		return b.firstPort > 0 && len(f.findBinds(h.Private, b.firstPort)) == 0
-	})
 	for _, s := range listSections(sites) {
 		signed, byHand := s.findExpectProxyLines()
 		expected := s.expectsProxyFrom(slices.Concat(signed, byHand), others, h.Private)
@@ -81,9 +91,13 @@ func (r *Running) ProposeBridge(h Host, balancers []netip.Addr) Plan {
 	}
 	others := excludeAddr(all, h.Private)
 
-	p.addBinds(sites, []netip.Addr{h.Private})
+	owners := r.newPortOwners(h, sites, others)
+	p.Bridge.LacksBind = lacksPrivateBind(sites, owners)
+	p.requireKnownAddresses(sites)
 	if p.file.canBeCopied() {
-		p.addBinds(sites, others)
+		p.addPrivateBinds(sites, h, owners, others)
+	} else {
+		p.addPrivateBinds(sites, h, owners, nil)
 	}
 	isListed := map[Line]bool{} // Sections may share their defaults, whose rules are listed once.
 	for _, s := range listSections(sites) {

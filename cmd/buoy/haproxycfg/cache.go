@@ -18,7 +18,7 @@ import (
 // the text. The zero value is ready for use, and is safe for concurrent use.
 type Cache struct {
 	// mu is held while files are read, so that only one text is in memory. Nothing that a failover needs may call the
-	// Cache, or Mentions and JudgeBridge of its results.
+	// Cache, or Mentions, JudgeBridge and ListUnbridgedPorts of its results.
 	mu       sync.Mutex
 	byMaster map[proc.Process]cacheEntry
 }

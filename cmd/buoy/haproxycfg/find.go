@@ -53,6 +53,7 @@ type Running struct {
 	cache   *Cache // the Cache that has dropped content, or nil; its lock guards the answers below
 	mention answer[bool]
 	bridge  answer[BridgeState]
+	servers answer[[]localServer]
 }
 
 // parse returns the parsed configuration. Only the first call parses it.

@@ -28,6 +28,9 @@ type Plan struct {
 	file          *file
 	newListeners  []listenAddress // the addresses of the new bind lines
 	canOpenSocket func(socket string) bool
+	copiedFrom    map[netip.AddrPort]bind // the original of each new bind line that is a copy
+	openings      []opening               // where these copies make services answer
+	omissions     []string                // a sentence about each copy that is left out
 }
 
 // MisjudgedClients says what happens to clients as long as Rules are not corrected.

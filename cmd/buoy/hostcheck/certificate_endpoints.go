@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
+	"github.com/buoy-lb/buoy/cmd/buoy/haproxycfg"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/network"
 )
@@ -25,7 +26,7 @@ func findTLSEndpoints(ctx context.Context, c *config.Config) (all []tlsEndpoint)
 		return nil
 	}
 	listening, isFound := listHTTPSListeners(), map[netip.Addr]bool{}
-	for _, ip := range listArrivalAddresses(ctx, c) {
+	for _, ip := range listArrivalAddresses(ctx, c, listening) {
 		at := tlsEndpoint{AddrPort: netip.AddrPortFrom(ip, httpsPort), listener: ip}
 		wildcard := netip.IPv4Unspecified()
 		if ip.Is6() {
@@ -48,14 +49,14 @@ func findTLSEndpoints(ctx context.Context, c *config.Config) (all []tlsEndpoint)
 }
 
 // listArrivalAddresses returns the local address of each floating IP. If this machine lacks that address, because only
-// the holder has it, the private address takes its place.
-func listArrivalAddresses(ctx context.Context, c *config.Config) (all []netip.Addr) {
+// the holder has it, the result of chooseStandbyAddress takes its place.
+func listArrivalAddresses(ctx context.Context, c *config.Config, listening map[netip.Addr]bool) (all []netip.Addr) {
 	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
-	private := c.Node.Advertise.Addr()
+	standIn := chooseStandbyAddress(ctx, c, listening)
 	ips, err := wiring.LocalAddrs(ctx, c)
 	if err != nil { // Other checks report that the metadata service fails.
-		return []netip.Addr{private}
+		return []netip.Addr{standIn}
 	}
 	prefixes, err := network.Addresses() // A systemd unit may forbid netlink. Then each address is tried.
 	isOwn := map[netip.Addr]bool{}
@@ -64,11 +65,22 @@ func listArrivalAddresses(ctx context.Context, c *config.Config) (all []netip.Ad
 	}
 	for _, ip := range ips {
 		if err == nil && !isOwn[ip] && !ip.IsLoopback() {
-			ip = private
+			ip = standIn
 		}
 		all = append(all, ip)
 	}
 	return all
+}
+
+// chooseStandbyAddress returns where a machine without the floating IPs reaches its HTTPS sites: at the bind that setup
+// adds on loopback, unless HAProxy has one at the private address. listening is the result of listHTTPSListeners.
+func chooseStandbyAddress(ctx context.Context, c *config.Config, listening map[netip.Addr]bool) netip.Addr {
+	private := netip.AddrPortFrom(c.Node.Advertise.Addr(), httpsPort)
+	bindsPrivate := func(haproxy *haproxycfg.Running) bool { return haproxy.BindsAt(private) }
+	if listening[haproxycfg.SelfTestAddr] && !slices.ContainsFunc(FindCheckedHAProxies(ctx, c), bindsPrivate) {
+		return haproxycfg.SelfTestAddr
+	}
+	return private.Addr()
 }
 
 // listHTTPSListeners returns the addresses at which a socket listens at httpsPort, or none if the kernel does not tell.

@@ -243,6 +243,23 @@ func TestHandshakesLeaveNoSockets(t *testing.T) {
 	}
 }
 
+// TestStandbyUsesTheBindOnLoopback has a standby with layer2, which lacks the floating IP.
+func TestStandbyUsesTheBindOnLoopback(t *testing.T) {
+	defer func(former uint16) { httpsPort = former }(httpsPort)
+	l, err := net.Listen("tcp", "127.0.0.2:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	bound := netip.MustParseAddrPort(l.Addr().String())
+	httpsPort = bound.Port()
+	c := &config.Config{Ports: []uint16{80}, FloatingIPs: []netip.Addr{netip.MustParseAddr("203.0.113.10")}}
+	c.Node.Advertise = netip.MustParseAddrPort("127.0.0.1:7400")
+	if got := findTLSEndpoints(t.Context(), c); len(got) != 1 || got[0].AddrPort != bound {
+		t.Errorf("got %v, want %v", got, bound)
+	}
+}
+
 // TestAddressesShareAnEndpoint: the scan visits each listening socket once, however many floating IPs lead to it.
 func TestAddressesShareAnEndpoint(t *testing.T) {
 	defer func(former uint16) { httpsPort = former }(httpsPort)

@@ -108,9 +108,15 @@ func FindForgottenKeepalived(root, member string, status view.Status) []view.Fin
 
 // HAProxyHost returns this machine's addresses in the form that package haproxycfg takes.
 func (in Installation) HAProxyHost() haproxycfg.Host {
-	return haproxycfg.Host{
-		Private: in.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, Ports: in.Config.Ports, CanOpenSocket: func(string) bool { return true },
+	host := haproxycfg.Host{
+		Private: in.Config.Node.Advertise.Addr(), LocalAddrs: in.LocalAddrs, Ports: in.Config.Ports,
+		OnOtherInterfaces: in.Config.ListOtherIPs(), OnOwnNetwork: in.Config.Provider.Layer2 != nil,
+		Inherited: vrrp.ListMigrated(), CanOpenSocket: func(string) bool { return true },
 	}
+	if len(in.LocalAddrs) == len(in.Config.FloatingIPs) {
+		host.FloatingIPs = in.Config.FloatingIPs
+	}
+	return host
 }
 
 // findHAProxyCheck returns the first check of HAProxy in the configuration, or nil if there is no such check.
@@ -186,6 +192,15 @@ func (in Installation) ListClientPorts() (ranges [][2]uint16, known bool) {
 		return nil, false
 	}
 	return in.HAProxy.ListClientPorts(in.HAProxyHost())
+}
+
+// ListUnbridgedPorts returns the clients' ports at which HAProxy cannot listen at the private address. It returns nil
+// with layer2, where no member connects there.
+func (in Installation) ListUnbridgedPorts() []uint16 {
+	if in.HAProxy == nil || in.LocalAddrs == nil || in.Config.Provider.Layer2 != nil {
+		return nil
+	}
+	return in.HAProxy.ListUnbridgedPorts(in.HAProxyHost())
 }
 
 // JudgeBridge returns how well haproxy.cfg serves the bridge. It reports false if that cannot be known.

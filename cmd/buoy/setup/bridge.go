@@ -43,6 +43,7 @@ func (s *Setup) Bridge(ctx context.Context) error {
 	}
 	if len(p.haproxy.Added) == 0 {
 		s.printText("haproxy.cfg is already set up for the bridge.")
+		s.printEffects(p.haproxy)
 	} else {
 		err = s.confirmBridge(ctx, m, p)
 	}

@@ -97,11 +97,11 @@ func (s *Setup) gatherFacts(ctx context.Context) (*machineFacts, error) {
 		return nil, err
 	}
 	if m.haproxy != nil {
-		p := m.haproxy.Propose(s.newHAProxyHost(m, &config.Config{}, nil))
-		if len(p.Ports) == 0 {
+		ports, omitted := m.haproxy.ListProposedPorts(s.newHAProxyHost(m, &config.Config{}, nil))
+		if len(ports) == 0 {
 			return nil, errNoSite
 		}
-		s.printServedPorts(p)
+		s.printServedPorts(ports, omitted)
 	}
 	return m, nil
 }
@@ -247,9 +247,11 @@ func filterPrivateAddrs(own []netip.Prefix, moving []netip.Addr) []string {
 // newHAProxyHost returns what package haproxycfg has to know about this machine. localAddrs are the addresses at which
 // packets for the floating IPs of c arrive.
 func (s *Setup) newHAProxyHost(m *machineFacts, c *config.Config, localAddrs []netip.Addr) haproxycfg.Host {
-	return haproxycfg.Host{
-		Private: m.private, LocalAddrs: localAddrs, OnOtherInterfaces: c.ListOtherIPs(),
-		Ports:         cmp.Or(m.config, &config.Config{}).Ports,
-		CanOpenSocket: s.Machine.canDaemonOpen, SocketDir: haproxycfg.FindSocketDir(),
+	host := hostcheck.Installation{Config: c, LocalAddrs: localAddrs}.HAProxyHost()
+	host.Private, host.Ports = m.private, cmp.Or(m.config, &config.Config{}).Ports
+	host.CanOpenSocket, host.SocketDir = s.Machine.canDaemonOpen, haproxycfg.FindSocketDir()
+	if m.migrates() {
+		host.Inherited = slices.Concat(host.Inherited, m.keepalived.ListConfigured(), findKeepalivedAddresses(m))
 	}
+	return host
 }

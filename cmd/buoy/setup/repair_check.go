@@ -50,6 +50,7 @@ func (s *Setup) offerCheckRepair(ctx context.Context, m *machineFacts, kind view
 	}
 	s.printChanges(s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
 	s.printChanges(s.Config, redact.Text(diffLines(m.config.Source, edited)))
+	s.printEffects(p.haproxy)
 	question := "Apply them and reload buoy?"
 	if len(p.haproxy.Added) > 0 {
 		question = "Apply them, and reload HAProxy and buoy?"
@@ -132,6 +133,7 @@ func (s *Setup) editConfig(c *config.Config, u config.Update, p *plan) (string, 
 		return edited, nil
 	}
 	s.printChanges(s.haproxyFile, strings.TrimSuffix(p.haproxy.String(), "\n"))
+	s.printEffects(p.haproxy)
 	s.printText("\nbuoy does not change %s: %v.\nSet these values:\n\n%s\nThen run:\n\n    sudo buoy reload", s.Config, manualReason, indentLines(values))
 	if needsNewBridge(u) {
 		s.printText("    sudo systemctl try-restart buoy-bridge")

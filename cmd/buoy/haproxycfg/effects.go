@@ -1,0 +1,97 @@
+package haproxycfg
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/oneline"
+)
+
+// opening lists the binds whose services a plan makes answer at one further address.
+type opening struct {
+	address   netip.Addr // a floating IP, or the private address
+	isPrivate bool
+	binds     []bind // in the order of the file
+}
+
+// noteOpening records that the service of b will also answer at address.
+func (p *Plan) noteOpening(b bind, address netip.Addr, isPrivate bool) {
+	i := slices.IndexFunc(p.openings, func(o opening) bool { return o.address == address })
+	if i < 0 {
+		i, p.openings = len(p.openings), append(p.openings, opening{address: address, isPrivate: isPrivate})
+	}
+	p.openings[i].binds = append(p.openings[i].binds, b)
+}
+
+// leaveOut records that b gets no copy at ip, and why. effect says what follows, with %s for the port.
+func (p *Plan) leaveOut(b bind, ip netip.Addr, reason, effect string) {
+	ports := describeBindPorts([]bind{b})
+	note := fmt.Sprintf("HAProxy will not listen at %s of %v, because %s. So %s.", ports, ip, reason, fmt.Sprintf(effect, ports))
+	if !slices.Contains(p.omissions, note) {
+		p.omissions = append(p.omissions, note)
+	}
+}
+
+// DescribeEffects says in whole sentences which services the new bind lines make answer at which addresses, and which
+// ports the plan leaves out. It returns "" if there is nothing to say.
+func (p Plan) DescribeEffects() string {
+	var subjects []string // each is a list of services
+	addresses := map[string][]string{}
+	var private []string
+	for _, o := range p.openings {
+		services := describeServices(o.binds)
+		if o.isPrivate {
+			const format = "HAProxy will then offer %s at this machine's private address %v, for the other balancers."
+			private = append(private, fmt.Sprintf(format, services, o.address))
+			continue
+		}
+		if addresses[services] == nil {
+			subjects = append(subjects, services)
+		}
+		addresses[services] = append(addresses[services], o.address.String())
+	}
+	var public []string
+	for _, services := range subjects {
+		where := fsm.ListNames(addresses[services], len(addresses[services]))
+		public = append(public, fmt.Sprintf("HAProxy will then offer %s to everybody who can reach %s.", services, where))
+	}
+	return oneline.CleanLines(strings.Join(slices.Concat(public, private, p.omissions), "\n"))
+}
+
+// describeServices names the sections of the binds with their ports, such as "www (port 80) and db (port 3306)". The
+// binds must be in the order of the file.
+func describeServices(binds []bind) string {
+	var services []string
+	for len(binds) > 0 {
+		section := binds[0].section
+		count := slices.IndexFunc(binds, func(b bind) bool { return b.section != section })
+		if count < 0 {
+			count = len(binds)
+		}
+		services = append(services, fmt.Sprintf("%s (%s)", section.name, describeBindPorts(binds[:count])))
+		binds = binds[count:]
+	}
+	last := len(services) - 1
+	if last == 0 {
+		return services[0]
+	}
+	return strings.Join(services[:last], ", ") + " and " + services[last]
+}
+
+// describeBindPorts returns the ports of the binds in words, such as "port 80" or "ports 443, 8000-8100".
+func describeBindPorts(binds []bind) string {
+	var ports []uint16
+	for _, b := range binds {
+		for port := b.firstPort; port <= b.lastPort; port++ {
+			ports = append(ports, uint16(port))
+		}
+	}
+	slices.Sort(ports)
+	if ports = slices.Compact(ports); len(ports) == 1 {
+		return "port " + formatPortRanges(ports)
+	}
+	return "ports " + formatPortRanges(ports)
+}
