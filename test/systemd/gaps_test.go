@@ -23,17 +23,27 @@ type clientResult struct {
 // fails if it loses a packet, because its timeout is shorter than the wait for the second SYN.
 func measureGaps(t *testing.T, ips []string, do func()) []clientResult {
 	t.Helper()
+	var addresses []string
+	for _, ip := range ips {
+		addresses = append(addresses, net.JoinHostPort(ip, "80"))
+	}
+	return measureGapsAt(t, addresses, do)
+}
+
+// measureGapsAt is measureGaps for addresses with ports.
+func measureGapsAt(t *testing.T, addresses []string, do func()) []clientResult {
+	t.Helper()
 	client := http.Client{Timeout: 900 * time.Millisecond, Transport: &http.Transport{DisableKeepAlives: true}}
-	ask := func(ip string) bool {
-		resp, err := client.Get("http://" + net.JoinHostPort(ip, "80"))
+	ask := func(address string) bool {
+		resp, err := client.Get("http://" + address)
 		if err == nil {
 			resp.Body.Close()
 		}
 		return err == nil && resp.StatusCode == http.StatusOK
 	}
 	awaitAnswers := func() {
-		for _, ip := range ips {
-			testutil.Eventually(t, ip+" answers", func() bool { return ask(ip) })
+		for _, address := range addresses {
+			testutil.Eventually(t, address+" answers", func() bool { return ask(address) })
 		}
 	}
 	awaitAnswers()
@@ -42,11 +52,11 @@ func measureGaps(t *testing.T, ips []string, do func()) []clientResult {
 	defer requests.Wait()
 	defer stop()
 	var mu sync.Mutex
-	results := make([]clientResult, len(ips))
-	for i, ip := range ips {
+	results := make([]clientResult, len(addresses))
+	for i, address := range addresses {
 		result, servedAt := &results[i], time.Now()
 		askOnce := func() {
-			isServed := ask(ip)
+			isServed := ask(address)
 			mu.Lock()
 			defer mu.Unlock()
 			result.gap = max(result.gap, time.Since(servedAt))
