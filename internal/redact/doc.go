@@ -1,6 +1,7 @@
 // Package redact removes secrets from text that buoy has not written itself: the output of other programs, and
 // quotations from files. Callers redact such text where it enters buoy, and before they shorten it, so that no part of
-// a secret is left.
+// a secret is left. The rules would damage buoy's own sentences, so [Sprintf] makes the messages that quote such
+// text.
 //
 // A secret is recognised in one of four ways:
 //

@@ -1,6 +1,7 @@
 package redact
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -40,6 +41,38 @@ func Texts(texts ...string) []string {
 		results = append(results, m.replaceMarked())
 	}
 	return results
+}
+
+// Sprintf is like fmt.Sprintf for a message of buoy that quotes other text. It removes the secrets from the arguments,
+// as [Texts] does. The format stays whole: a word of buoy such as "authentication:" is not the label of a secret.
+func Sprintf(format string, args ...any) string {
+	var values []string
+	collectors := make([]any, len(args))
+	for i, arg := range args {
+		collectors[i] = collector{arg, &values}
+	}
+	rest := fmt.Sprintf(format, collectors...)
+	var message strings.Builder
+	for _, value := range Texts(values...) {
+		var own string
+		own, rest, _ = strings.Cut(rest, gap)
+		message.WriteString(own + value)
+	}
+	return message.String() + rest
+}
+
+// gap marks the place of an argument in a message. No format contains it.
+const gap = "\x00"
+
+// collector is an argument that appends its formatted text to values, and leaves a gap in the message.
+type collector struct {
+	arg    any
+	values *[]string
+}
+
+func (c collector) Format(message fmt.State, verb rune) {
+	*c.values = append(*c.values, fmt.Sprintf(fmt.FormatString(message, verb), c.arg))
+	fmt.Fprint(message, gap)
 }
 
 // markedText is a text with a mark on each byte that belongs to a secret. All rules read the original text, so that one

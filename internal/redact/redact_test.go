@@ -258,3 +258,25 @@ func BenchmarkText(b *testing.B) {
 		}
 	}
 }
+
+func TestSprintfRedactsOnlyTheArguments(t *testing.T) {
+	t.Setenv("SOME_SECRET", "everyone")
+	for _, c := range []struct {
+		format string
+		args   []any
+		want   string
+	}{
+		{"no authentication: everyone reads %s", []any{"it"}, "no authentication: everyone reads it"},
+		{"%s: given twice", []any{"password"}, "password: given twice"},
+		{"write smtp://host/?to=%s", []any{"ops"}, "write smtp://host/?to=ops"},
+		{"%+d%% of %[3]q, %[2]v", []any{5, nil, []string{"a"}}, `+5% of ["a"], <nil>`},
+		{"found %q here", []any{"everyone"}, `found "[redacted]" here`},
+		{"found %q here", []any{[]string{"curl", "-u", "me:hush"}}, `found ["curl" "-u" "[redacted]"] here`},
+		{"%s, and %s", []any{"token=4f9a07c1b2", "4f9a07c1b2"}, "token=[redacted], and [redacted]"},
+		{"%s and %s", []any{"a\x00b", "c"}, "a\x00b and c"},
+	} {
+		if got := Sprintf(c.format, c.args...); got != c.want {
+			t.Errorf("%q: got %q, want %q", c.format, got, c.want)
+		}
+	}
+}

@@ -40,7 +40,7 @@ func (d *document) addProblem(pos *token.Position, format string, args ...any) {
 	if len(d.problems) == maxProblems {
 		return
 	}
-	p := Problem{Message: Printable(fmt.Sprintf(format, args...))}
+	p := Problem{Message: Printablef(format, args...)}
 	if pos != nil && pos.Line >= 1 && pos.Line <= len(d.lines) {
 		p.Line, p.Column = pos.Line, max(pos.Column, 1)
 		if i := slices.IndexFunc(d.problems, func(other Problem) bool { return other.Line == p.Line }); i >= 0 {
@@ -59,7 +59,7 @@ func (d *document) addProblem(pos *token.Position, format string, args ...any) {
 
 // addWarning records a warning at pos. advice is the warning's remedy, and may be empty.
 func (d *document) addWarning(pos *token.Position, advice, format string, args ...any) {
-	err := fmt.Errorf("%s:%d:%d: %s", d.name, pos.Line, pos.Column, Printable(fmt.Sprintf(format, args...)))
+	err := fmt.Errorf("%s:%d:%d: %s", d.name, pos.Line, pos.Column, Printablef(format, args...))
 	if advice != "" {
 		err = remedy.Add(err, "%s", advice)
 	}

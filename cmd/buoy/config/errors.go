@@ -64,7 +64,10 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // Printable returns text without secrets and control characters. Operators paste secrets in place of a file name, and
 // errors are logged.
-func Printable(text string) string {
+func Printable(text string) string { return Printablef("%s", text) }
+
+// Printablef formats a message without control characters, and without the secrets that its arguments may hold.
+func Printablef(format string, args ...any) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case unicode.IsPrint(r):
@@ -73,7 +76,7 @@ func Printable(text string) string {
 			return ' '
 		}
 		return '?'
-	}, redact.Text(text))
+	}, redact.Sprintf(format, args...))
 }
 
 // findSimilarName returns the name that is most similar to word, or "" if no name is similar enough.

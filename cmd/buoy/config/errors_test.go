@@ -422,3 +422,20 @@ func TestLimitOfFloatingIPs(t *testing.T) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }
+
+// A word before a colon may look like the label of a secret, and is not one in a sentence of buoy.
+func TestOwnWordsAreNotRedacted(t *testing.T) {
+	for text, want := range map[string]string{
+		"http: 10.114.0.2:7401\n":          "has no authentication: everyone who reaches it can read it",
+		"password: a\npassword: b\n":       "password: given twice",
+		"authentication:\nauthentication:": "authentication: given twice",
+	} {
+		c, err := Parse("buoy.yaml", []byte(minimal+text))
+		if err == nil {
+			err = errors.Join(c.Warnings...)
+		}
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v; want %q", text, err, want)
+		}
+	}
+}

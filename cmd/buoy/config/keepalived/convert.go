@@ -124,9 +124,10 @@ func (c *conversion) writeConfig() {
 	}
 }
 
-// reportLoss records that the program at the given position does not become the setting.
+// reportLoss records that the program at the given position does not become the setting. problem must hold no
+// secret.
 func (c *conversion) reportLoss(at vrrpconf.Position, setting, problem, remedy string) {
-	c.result.Losses = append(c.result.Losses, Loss{at, setting, config.Printable(problem), remedy})
+	c.result.Losses = append(c.result.Losses, Loss{at, setting, problem, remedy})
 }
 
 // formatPosition formats a position as file:line, with the file relative to the folder of keepalived.conf.

@@ -2,13 +2,14 @@ package keepalived
 
 import (
 	"cmp"
-	"fmt"
 	"net"
 	"net/mail"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 )
 
 // hookKeys maps keepalived's keywords that run a program to the keys of buoy's hooks.
@@ -65,7 +66,7 @@ func (c *conversion) writeHook(key, keyword string, p, written program) bool {
 	case haproxyStartStopPattern.MatchString(p.stripFolders(strings.Join(p.argv, " "))):
 		c.writeComment(2, "%s (%s) starts or stops HAProxy, which has to run on all balancers here", keyword, where)
 	case written.argv != nil:
-		problem := fmt.Sprintf("buoy runs only one program for %s, and %s has another", keyword,
+		problem := config.Printablef("buoy runs only one program for %s, and %s has another", keyword,
 			c.formatPosition(written.at))
 		c.reportLoss(p.at, "hook "+key, problem,
 			"let one script call both programs, and name that script in both places")

@@ -136,5 +136,5 @@ func (c *conversion) reportMissingSetting(n *statement, why, more string) {
 		what = strings.Join(n.words, " ")
 	}
 	c.writeComment(0, "%s (%s) %s%s", what, c.formatPosition(n.at), why, more)
-	c.result.Missing = append(c.result.Missing, config.Printable(c.formatPosition(n.at)+": "+what+" "+why))
+	c.result.Missing = append(c.result.Missing, config.Printablef("%s: %s %s", c.formatPosition(n.at), what, why))
 }

@@ -39,16 +39,16 @@ func (w *writer) writeComment(indent int, format string, args ...any) {
 
 // writeKey writes a line of YAML with a comment, which may be empty, and adds the comment to the remarks.
 func (w *writer) writeKey(indent int, entry, format string, args ...any) {
-	if comment := fmt.Sprintf(format, args...); comment != "" {
+	if fmt.Sprintf(format, args...) != "" {
 		key, _, _ := strings.Cut(entry, ":")
-		w.addRemark("%s: %s", key, comment)
+		w.addRemark("%s: "+format, append([]any{key}, args...)...)
 	}
 	w.writeKeyWithNote(indent, entry, format, args...)
 }
 
 // addRemark adds a remark, unless there is an equal one.
 func (w *writer) addRemark(format string, args ...any) {
-	remark := config.Printable(strings.ReplaceAll(fmt.Sprintf(format, args...), "TODO: ", ""))
+	remark := strings.ReplaceAll(config.Printablef(format, args...), "TODO: ", "")
 	if !slices.Contains(w.remarks, remark) {
 		w.remarks = append(w.remarks, remark)
 	}
@@ -57,7 +57,7 @@ func (w *writer) addRemark(format string, args ...any) {
 // writeNote writes a note on a line of its own. A note is a comment that is no remark: it only describes the file, or
 // asks for something that `buoy setup` does by itself.
 func (w *writer) writeNote(indent int, format string, args ...any) {
-	comment := config.Printable(fmt.Sprintf(format, args...))
+	comment := config.Printablef(format, args...)
 	w.countTODOs(comment)
 	fmt.Fprintf(&w.text, "%s# %s\n", strings.Repeat(" ", indent), comment)
 }
@@ -66,12 +66,12 @@ func (w *writer) writeNote(indent int, format string, args ...any) {
 // be empty.
 func (w *writer) writeKeyWithNote(indent int, entry, format string, args ...any) {
 	entry = strings.Repeat(" ", indent) + entry
-	comment := config.Printable(fmt.Sprintf(format, args...))
+	comment := config.Printablef(format, args...)
 	switch {
 	case comment == "":
 		fmt.Fprintln(&w.text, entry)
 	case max(commentColumn, utf8.RuneCountInString(entry)+1)+2+utf8.RuneCountInString(comment) > maxWidth:
-		w.writeNote(indent, "%s", comment)
+		w.writeNote(indent, format, args...)
 		fmt.Fprintln(&w.text, entry)
 	default:
 		w.countTODOs(comment)
