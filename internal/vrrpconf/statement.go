@@ -2,6 +2,7 @@ package vrrpconf
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -79,7 +80,7 @@ func (b *builder) addLine(at Position, text string) error {
 	case text == "{":
 		b.beginBlock()
 	case text == "}" && len(b.open) == 1:
-		return at.Errorf("found } without its {")
+		return at.Errorf("found } without its {%s", b.describeLastSection())
 	case text == "}":
 		b.open = b.open[:len(b.open)-1]
 		b.last = nil
@@ -93,6 +94,20 @@ func (b *builder) addLine(at Position, text string) error {
 		in.Inner = append(in.Inner, b.last)
 	}
 	return nil
+}
+
+// describeLastSection returns a clause that names the last section, unless another block has begun after it. If a } is
+// left over, that section probably lacks a {.
+func (b *builder) describeLastSection() string {
+	for _, s := range slices.Backward(b.open[0].Inner) {
+		if slices.Contains(sections, s.Words[0]) {
+			return fmt.Sprintf(", after the end of the %s that begins in line %d", s.Words[0], s.At.Line)
+		}
+		if s.IsBlock {
+			break
+		}
+	}
+	return ""
 }
 
 // beginBlock begins the block of the last statement.

@@ -76,6 +76,9 @@ func (s *Setup) gatherFacts(ctx context.Context) (*machineFacts, error) {
 	if m.isMember() {
 		return nil, s.explainLostConfig(*m.status)
 	}
+	if err := s.checkKeepalivedConf(m); err != nil {
+		return nil, err
+	}
 	stopNotice := s.printIfSlow("looking for the metadata service of a cloud")
 	m.cloud, m.place, m.inCloud = s.Machine.findCloud(ctx)
 	stopNotice()

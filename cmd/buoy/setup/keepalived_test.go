@@ -55,3 +55,31 @@ func TestMigrationAdvisesOnAlerts(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+// twoClusters has instances that differ in their checks.
+var twoClusters = formatInstance("A", "10.114.0.100", "") +
+	formatInstance("B", "10.114.0.101", "track_interface { eth2 }")
+
+func TestMigrationNamesTheMistakeInAGroup(t *testing.T) {
+	f := newMachineWithConf(t, "\nvrrp_sync_group site {\nA\nB\n}\n"+twoClusters)
+	s, shown := f.prepare(Options{Yes: true}, "")
+	s.Listen = netip.Addr{} // The mistake comes before the question of the address.
+	err := s.Run(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "inner.conf:2: vrrp_sync_group site has no members") {
+		t.Errorf("%v\n%s", err, shown)
+	}
+	f.wantActions()
+
+	f = newMachineWithConf(t, "vrrp_sync_group site {\ngroup { A B C }\n}\n"+twoClusters)
+	f.succeeds(Options{Yes: true, Print: true}, "", "inner.conf:2: vrrp_sync_group site lists C")
+}
+
+func TestMigrationAdvisesNoFlagOfConvert(t *testing.T) {
+	f := newMachineWithConf(t, twoClusters)
+	shown := f.fails(Options{Yes: true}, "", "differ in their checks", "into one vrrp_sync_group")
+	if strings.Contains(shown, "--instance") {
+		t.Error(shown)
+	}
+	f.write("inner.conf", "vrrp_sync_group site {\ngroup { A B }\n}\n"+twoClusters)
+	f.succeeds(Options{Yes: true, Print: true}, "")
+}

@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +15,17 @@ import (
 
 // ErrNoInstance is returned if the configuration moves no address.
 var ErrNoInstance = errors.New("nothing to convert: there is no vrrp_instance")
+
+// SeveralClustersError is returned if the instances cannot be one cluster.
+type SeveralClustersError struct {
+	Reason error // the error without the advice to use the flag of `buoy convert`
+}
+
+func (e *SeveralClustersError) Error() string {
+	return e.Reason.Error() + "; choose one with --instance NAME"
+}
+
+func (e *SeveralClustersError) Unwrap() error { return e.Reason }
 
 // unit is a set of instances whose addresses move together: a single instance, the members of a vrrp_sync_group, or
 // several instances of the same priority.
@@ -123,7 +135,8 @@ func (c *conversion) chooseUnits(name string) error {
 			return slices.ContainsFunc(u.listSections(), func(s *statement) bool { return s.arg(1) == name })
 		})
 		if i < 0 {
-			return vrrpconf.Position{File: c.path}.Errorf("found no vrrp_instance %q; there are: %s", name, joinUnits(chosen, unit.name))
+			return errors.Join(c.joinGroupMistakes(), vrrpconf.Position{File: c.path}.Errorf(
+				"found no vrrp_instance %q; there are: %s", name, joinUnits(chosen, unit.name)))
 		}
 		c.skippedUnits = slices.Concat(chosen[:i], chosen[i+1:])
 		chosen = chosen[i : i+1]
@@ -132,7 +145,7 @@ func (c *conversion) chooseUnits(name string) error {
 	interfaces := c.listSpannedInterfaces(chosen)
 	c.spansInterfaces = interfaces != nil
 	if err := c.refuseDifferences(chosen, interfaces); err != nil {
-		return err
+		return cmp.Or(c.joinGroupMistakes(), err) // The instances of a correct group may differ.
 	}
 	for _, u := range chosen {
 		c.prioritiesDiffer = c.prioritiesDiffer || c.readPriority(u) != c.readPriority(chosen[0])
@@ -178,9 +191,9 @@ const (
 func (c *conversion) refuseDifferences(units []unit, interfaces []string) error {
 	refuse := func(what, advice string) error {
 		names := joinUnits(units, func(u unit) string { return fmt.Sprintf("%s (%d)", u.name(), c.readPriority(u)) })
-		const format = "found instances that differ in %s, %s: %s is a cluster of its own; " +
-			"choose one with --instance NAME"
-		return vrrpconf.Position{File: c.path}.Errorf(format, what, names, advice)
+		const format = "found instances that differ in %s, %s%s: %s is a cluster of its own"
+		reason := vrrpconf.Position{File: c.path}.Errorf(format, what, names, c.describeGroupsOfOne(units), advice)
+		return &SeveralClustersError{reason}
 	}
 	var refusal error // for an active-active site. Its advice would be in vain beside any other difference.
 	for _, u := range units {
@@ -194,6 +207,18 @@ func (c *conversion) refuseDifferences(units []unit, interfaces []string) error 
 		}
 	}
 	return refusal
+}
+
+// describeGroupsOfOne returns a clause for each unit that is a group with a single member. That is allowed, but the
+// operator may have forgotten the others.
+func (c *conversion) describeGroupsOfOne(units []unit) (clauses string) {
+	for _, u := range units {
+		if len(u.groups) > 0 && len(u.members) == 1 {
+			clauses += config.Printablef(", and vrrp_sync_group %s (%s) has only one member",
+				u.name(), c.formatPosition(u.firstSection().at))
+		}
+	}
+	return clauses
 }
 
 // describeDifference returns the difference that keeps two units from being one cluster, or "" if they can be merged.
@@ -250,6 +275,9 @@ func (c *conversion) newNoInstanceError() error {
 		if n.block && unsupported[n.words[0]] == "" && !n.read && !slices.Contains(unneeded, n.words[0]) {
 			err = fmt.Errorf("%w; %s (%s) is unknown", err, config.Printable(n.words[0]), c.formatPosition(n.at))
 		}
+	}
+	for _, m := range c.groupMistakes {
+		err = fmt.Errorf("%w; %s: %s", err, c.formatPosition(m.line.at), config.Printablef(m.format, m.args...))
 	}
 	return err
 }

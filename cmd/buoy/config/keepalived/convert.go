@@ -33,7 +33,7 @@ type Result struct {
 	YAML string
 	// TODO is the number of comments that ask for information which keepalived.conf does not have.
 	TODO int
-	// Missing lists the settings without a counterpart in buoy, with their lines.
+	// Missing lists the settings without a counterpart in buoy, and the mistakes in groups, with their lines.
 	Missing []string
 	// Subnets are those to which keepalived adds a route along with an address, with the provider layer2.
 	Subnets []netip.Prefix
@@ -68,8 +68,9 @@ func Convert(path string, o Options) (*Result, error) {
 		s.isSection = true
 		c.globals.inner = append(c.globals.inner, s.inner...)
 	}
+	c.groupMistakes = c.findGroupMistakes()
 	if err := c.chooseUnits(o.Instance); err != nil {
-		return nil, err
+		return nil, cmp.Or(c.err, err)
 	}
 	c.writeConfig()
 	c.rejectEnvironmentReferences()
@@ -95,6 +96,7 @@ type conversion struct {
 	skippedUnits     []unit     // the units that Options.Instance leaves out
 	result           Result     // Convert adds the text
 	err              error      // the first error
+	groupMistakes    []groupMistake
 
 	memberIPs        []netip.Addr        // this node's address first, then the addresses of its peers
 	movedIPs         []netip.Addr        // the addresses that a program moves

@@ -1,7 +1,7 @@
 // Package keepalived converts a keepalived.conf to a buoy.yaml.
 //
-// Package vrrpconf parses the file, and choose.go selects the instances to convert. program.go reads the programs, and
-// calls.go finds out what they call.
+// Package vrrpconf parses the file, and choose.go selects the instances to convert. groups.go finds the mistakes in
+// groups. program.go reads the programs, and calls.go finds out what they call.
 //
 // The other files write buoy.yaml section by section, with a comment wherever the meaning differs. A keyword is read in
 // one place: the function that writes the setting of buoy that it becomes. To support another keyword, read it in that

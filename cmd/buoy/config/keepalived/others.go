@@ -81,11 +81,12 @@ var instanceKeywords = strings.Fields(`track_script track_process track_interfac
 	unicast_peer authentication auth_hmac interface state priority nopreempt preempt_delay advert_int
 	notify notify_master notify_backup notify_fault notify_stop`)
 
-// explainUnreadStatements writes comments for the statements on which no setting of buoy depends, for the skipped units
-// and for the includes that matched no file.
+// explainUnreadStatements writes comments for the mistakes in groups, for the statements on which no setting of buoy
+// depends, for the skipped units and for the includes that matched no file.
 func (c *conversion) explainUnreadStatements() {
+	c.explainGroupMistakes()
 	var dropped []string
-	for _, n := range c.file.findUnread() {
+	for _, n := range slices.DeleteFunc(c.file.findUnread(), c.isGroupMistake) {
 		keyword := n.words[0]
 		if advice, ok := unsupported[keyword]; ok {
 			c.reportMissingSetting(n, "has no counterpart", ": "+advice)

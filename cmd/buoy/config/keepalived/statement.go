@@ -18,14 +18,22 @@ type statement struct {
 	isSection bool // The statements in the block are marked as read one by one.
 }
 
-// readAll returns the statements with one of the keywords in the block of s, and marks them as read.
-func (s *statement) readAll(keywords ...string) []*statement {
+// findAll returns the statements with one of the keywords in the block of s.
+func (s *statement) findAll(keywords ...string) []*statement {
 	var found []*statement
 	for _, n := range s.inner {
 		if slices.Contains(keywords, n.words[0]) {
-			n.read = true
 			found = append(found, n)
 		}
+	}
+	return found
+}
+
+// readAll is like findAll, and marks the statements as read.
+func (s *statement) readAll(keywords ...string) []*statement {
+	found := s.findAll(keywords...)
+	for _, n := range found {
+		n.read = true
 	}
 	return found
 }
