@@ -114,10 +114,11 @@ func TestAdopt(t *testing.T) {
 }
 
 func TestLacks(t *testing.T) {
-	if err := checkNeededFiles([]string{"/bin/sh"}); err != nil {
+	if err := checkNeededFiles([]string{"/bin/sh"}, "a file", "copy them"); err != nil {
 		t.Error(err)
 	}
-	if err := checkNeededFiles([]string{"/bin/sh", "/etc/buoy/hook.sh"}); err == nil || !strings.Contains(err.Error(), "not on this machine: /etc/buoy/hook.sh;") {
+	err := checkNeededFiles([]string{"/bin/sh", "/etc/buoy/hook.sh"}, "a file", "copy them")
+	if err == nil || !strings.Contains(err.Error(), "not on this machine: /etc/buoy/hook.sh;") {
 		t.Error(err)
 	}
 }

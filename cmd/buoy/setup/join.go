@@ -60,7 +60,8 @@ func (s *Setup) planJoin(ctx context.Context, m *machineFacts) (*plan, error) {
 		return nil, refusePair(obstacle)
 	}
 	p.rulesOutPair = obstacle != ""
-	if err := checkNeededFiles(answer.Needs); err != nil {
+	const copyThem = "copy them from another member, then try again with the same code"
+	if err := checkNeededFiles(answer.Needs, "the cluster's configuration", copyThem); err != nil {
 		return nil, err
 	}
 	for _, f := range answer.Files {
@@ -158,15 +159,15 @@ func (s *Setup) offerNameOfLostMember(ctx context.Context, m *machineFacts, p *p
 	return nil
 }
 
-// checkNeededFiles returns an error that names the missing files among needs: the programs and certificates that the
-// cluster's configuration refers to.
-func checkNeededFiles(needs []string) error {
+// checkNeededFiles returns an error that names the missing files among needs: the programs and certificates that
+// source refers to. advice is the error's remedy.
+func checkNeededFiles(needs []string, source, advice string) error {
 	missing := slices.DeleteFunc(slices.Clone(needs), fileExists)
 	if len(missing) == 0 {
 		return nil
 	}
-	return remedy.Add(fmt.Errorf("the cluster's configuration names files that are not on this machine: %s; nothing was changed", strings.Join(missing, ", ")),
-		"copy them from another member, then try again with the same code")
+	return remedy.Add(fmt.Errorf("%s names files that are not on this machine: %s; nothing was changed",
+		source, strings.Join(missing, ", ")), "%s", advice)
 }
 
 // planClusterFile adds a file of the cluster to the plan. An existing file must have the same content, unless the plan

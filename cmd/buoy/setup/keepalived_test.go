@@ -83,3 +83,20 @@ func TestMigrationAdvisesNoFlagOfConvert(t *testing.T) {
 	f.write("inner.conf", "vrrp_sync_group site {\ngroup { A B }\n}\n"+twoClusters)
 	f.succeeds(Options{Yes: true, Print: true}, "")
 }
+
+func TestMigrationNamesAScriptThatIsGone(t *testing.T) {
+	const gone = "/nonexistent/script.sh"
+	for _, conf := range []string{
+		formatScript("app", gone) + formatInstance("A", "10.114.0.100", tracksApp),
+		formatInstance("A", "10.114.0.100", "notify_backup "+gone),
+		formatInstance("A", "10.114.0.100", "notify_master "+gone),
+		formatInstance("A", "203.0.113.10", `notify_master "`+gone+` 203.0.113.10"`),
+	} {
+		f := newMachineWithConf(t, mailSettings+conf)
+		shown := f.fails(Options{Yes: true}, "", "inner.conf names files that are not on this machine: "+gone)
+		if strings.Contains(shown, "member") || strings.Contains(shown, "code") {
+			t.Error(shown)
+		}
+		f.wantActions()
+	}
+}
