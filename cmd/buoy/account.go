@@ -81,6 +81,9 @@ func reportOtherToken(cmd *cobra.Command, source string) {
 func (a *account) loadNodeCredentials(cmd *cobra.Command, apiURL string) (string, string, error) {
 	c, err := config.Load(a.config)
 	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return "", "", &usageError{cmd.CommandPath(), fmt.Errorf("no API token: set %s, or use sudo, "+
+			"because you may not read %s", strings.Join(tokenVariables, " or "), a.config)}
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return "", "", err
 	case err != nil || c.Provider.Kind != probe.DigitalOcean:

@@ -182,6 +182,9 @@ func (g *globals) newClient() *api.Local {
 	l := api.NewLocal(g.configuredSocket())
 	if g.needsSetup() {
 		l.Absent = errNotSetUp
+	} else if _, err := textfile.Read(g.config, textfile.MaxConfig); errors.Is(err, fs.ErrPermission) {
+		l.Absent = fmt.Errorf("no buoy daemon answers at %s: is it set up and running? (sudo buoy status); "+
+			"this is the default socket, because you may not read %s", config.DefaultSocket, g.config)
 	}
 	return l
 }

@@ -37,6 +37,21 @@ func ReplacePrivate(path string, data []byte, uid int) error {
 	return InstallDraft(path)
 }
 
+// ReplaceForGroup is like [Replace] for a file that only this user and the group gid may read. The file gets that group
+// and mode 0640, and keeps nothing of a former file.
+func ReplaceForGroup(path string, data []byte, gid int) error {
+	err := writeDraft(path, data, func(draft *os.File) error {
+		if err := draft.Chown(-1, gid); err != nil {
+			return err
+		}
+		return draft.Chmod(0o640)
+	})
+	if err != nil {
+		return err
+	}
+	return InstallDraft(path)
+}
+
 // DraftPath returns the name of the draft for path. It is in the same folder, and hidden from programs that read all files there.
 func DraftPath(path string) string {
 	dir, name := filepath.Split(path)

@@ -206,7 +206,11 @@ func addReadAdvice(path string, err error) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w; name another file with --config, or start from /usr/share/doc/buoy/examples/buoy.yaml", err)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w; it holds no secrets, and the daemon's user has to read it: chmod 644 %s", err, path)
+		gid := FindServiceGroup()
+		if isInGroup(gid) { // This may be the daemon, which must not run as root.
+			return fmt.Errorf("%w; %s", err, AdviseOnAccess(path, gid))
+		}
+		return fmt.Errorf("%w; run this command with sudo, or %s", err, AdviseOnAccess(path, gid))
 	}
 	return err
 }

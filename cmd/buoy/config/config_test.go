@@ -16,6 +16,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/election"
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/test/testutil"
 )
 
 // minimal is the shortest configuration. Tests append lines to it or replace one.
@@ -361,8 +362,19 @@ func TestDigestCoversWhatMembersShare(t *testing.T) {
 }
 
 func TestAdviceOnRights(t *testing.T) { // root can read everything
-	if err := addReadAdvice("buoy.yaml", fs.ErrPermission); !strings.HasSuffix(err.Error(), "chmod 644 buoy.yaml") {
+	path := filepath.Join(t.TempDir(), "buoy.yaml")
+	testutil.WriteFile(t, path, minimal, 0o600)
+	if err := addReadAdvice(path, fs.ErrPermission); !strings.HasSuffix(err.Error(), " && chmod 640 "+path) {
 		t.Error(err)
+	}
+	if err := errors.Join(os.Chown(path, -1, os.Getegid()), os.Chmod(path, 0o640)); err != nil {
+		t.Fatal(err)
+	}
+	const unknownGroup = 54321
+	for gid, want := range map[int]string{os.Getegid(): "add the user to the group ", unknownGroup: "chown root:54321 "} {
+		if got := AdviseOnAccess(path, gid); !strings.Contains(got, want) {
+			t.Errorf("group %d: %q, want %q", gid, got, want)
+		}
 	}
 }
 

@@ -34,7 +34,7 @@ func (d *doctor) examineConfiguration(context.Context) []Finding {
 	const check = "configuration"
 	f, err := textfile.Open(d.Path)
 	if err != nil {
-		return []Finding{newProblemFromError(check, err, "chmod 644 "+d.Path+"; it holds no secrets")}
+		return []Finding{newProblemFromError(check, err, config.AdviseOnAccess(d.Path, os.Getegid()))}
 	}
 	f.Close()
 	found := []Finding{newOK(check, "%s: %s of cluster %s, run by %s", d.Path, d.Config.Node.ID, d.Config.Cluster, d.User)}

@@ -27,25 +27,23 @@ func (s *Setup) saveFormerConfig(m *machineFacts, p *plan) error {
 }
 
 // writeFiles writes the secrets first and buoy.yaml last, so that the next run can rely on the secrets if buoy.yaml exists.
+// An existing buoy.yaml keeps its owner and mode, unless the daemon could not start with them.
 func (s *Setup) writeFiles(p *plan) error {
 	for _, f := range p.files {
 		if err := atomicfile.ReplacePrivate(f.Path, []byte(f.Text), s.daemonUID); err != nil {
 			return err
 		}
 	}
-	if p.config == "" {
+	switch exists := fileExists(s.Config); {
+	case p.config == "":
 		return nil
+	case exists && s.Machine.canDaemonRead(s.Config):
+		return atomicfile.Replace(s.Config, []byte(p.config))
+	case exists && p.keepsAdditions: // They may be why the template is private, so only the daemon gains access.
+		return atomicfile.ReplacePrivate(s.Config, []byte(p.config), s.daemonUID)
+	default: // The file may hold secrets, such as the query of a check's URL.
+		return atomicfile.ReplaceForGroup(s.Config, []byte(p.config), s.Machine.daemonGID)
 	}
-	if fileExists(s.Config) && !s.Machine.canDaemonRead(s.Config) {
-		// The template must not pass on a mode with which the daemon cannot start.
-		if p.keepsAdditions { // They may be the reason for that mode, so the file stays closed to other users.
-			return atomicfile.ReplacePrivate(s.Config, []byte(p.config), s.daemonUID)
-		}
-		if err := os.Remove(s.Config); err != nil {
-			return err
-		}
-	}
-	return atomicfile.Replace(s.Config, []byte(p.config))
 }
 
 func fileExists(path string) bool {

@@ -37,7 +37,7 @@ func addNote(t *testing.T, path string) {
 // TestWriteFilesOverOldOnes: a secret belongs to the daemon alone. buoy.yaml keeps the template's mode and attributes, unless
 // the daemon could not read it then.
 func TestWriteFilesOverOldOnes(t *testing.T) {
-	for readable, wantConfig := range map[bool]string{true: "-rw-r----- %d mine", false: "-rw-r--r-- %d "} {
+	for readable, wantConfig := range map[bool]string{true: "-rw-r----- %d mine", false: "-rw-r----- %d "} {
 		f := newFakeMachine(t)
 		for _, name := range []string{"buoy.yaml", "secret"} {
 			f.write(name, "old")
@@ -61,6 +61,41 @@ func TestWriteFilesOverOldOnes(t *testing.T) {
 			if got := describeFile(t, f.path(name)); got != want || f.read(name) != "new" {
 				t.Errorf("%s is %q with %q, want %q", name, got, f.read(name), want)
 			}
+		}
+	}
+}
+
+func TestNewConfigIsClosedToOtherUsers(t *testing.T) {
+	f := newFakeMachine(t)
+	f.startHAProxy(siteConfig)
+	s, _ := f.prepare(Options{Yes: true, IPs: shared}, "")
+	if err := testutil.CheckPrivileges(testutil.GiveFilesAway); err != nil {
+		t.Logf("the file gets the group of this process, because giving it another %v", err)
+	} else {
+		s.Machine.daemonGID = 12345
+	}
+	if err := s.Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	var got unix.Stat_t
+	if err := unix.Stat(s.Config, &got); err != nil {
+		t.Fatal(err)
+	}
+	if got.Mode&0o7777 != 0o640 || int(got.Uid) != os.Geteuid() || int(got.Gid) != s.Machine.daemonGID {
+		t.Errorf("buoy.yaml belongs to %d:%d, with mode %o", got.Uid, got.Gid, got.Mode)
+	}
+}
+
+func TestExistingConfigKeepsItsMode(t *testing.T) {
+	for _, mode := range []os.FileMode{0o644, 0o660, 0o400} {
+		f := newFakeMachine(t)
+		f.write("buoy.yaml", "old")
+		s, _ := f.prepare(Options{}, "")
+		if err := errors.Join(os.Chmod(s.Config, mode), s.writeFiles(&plan{config: "new"})); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := describeFile(t, s.Config), fmt.Sprintf("%v %d ", mode, os.Geteuid()); got != want {
+			t.Errorf("buoy.yaml is %q, want %q", got, want)
 		}
 	}
 }

@@ -45,6 +45,7 @@ type Daemon interface {
 type Machine struct {
 	// findDaemonUID returns the ID of the daemon's user, or an error if this process cannot install anything.
 	findDaemonUID func(printOnly bool) (uid int, err error)
+	daemonGID     int // the group that may read a new buoy.yaml
 	systemctl     func(ctx context.Context, args ...string) error
 	canDaemonRead func(path string) bool
 	unitDir       string // where systemd finds the operator's additions to units
@@ -78,6 +79,7 @@ func ThisMachine() Machine {
 		findKeepaliveds: func() []vrrp.Keepalived { return vrrp.FindRunning("") },
 		listAddresses:   listAddresses, canKeep: canKeepOnLink, findFirewall: hostcheck.FindFirewall,
 		unitMentions: unitMentions, credentialDir: "/run/credentials/buoy.service",
+		daemonGID: config.FindServiceGroup(),
 	}
 }
 

@@ -280,6 +280,7 @@ func (f *fakeMachine) prepare(o Options, typed string) (*Setup, *strings.Builder
 		findDaemonUID: func(bool) (int, error) { return os.Getuid(), nil },
 		systemctl:     f.systemctl, unitDir: f.dir, credentialDir: f.path("credentials"), runDoctor: f.examine, findHAProxy: f.findHAProxy,
 		unitMentions:  func(_ context.Context, path string) bool { return path == f.path("buoy.yaml") },
+		daemonGID:     os.Getegid(),
 		canDaemonRead: func(string) bool { return true },
 		explainStart:  func(context.Context, time.Time) string { return "unknown keyword 'bnd'" },
 		canDaemonOpen: func(socket string) bool {

@@ -88,8 +88,9 @@ func (s *Setup) explainLostConfig(status view.Status) error {
 	}
 	fact := fmt.Errorf("%s is a member of cluster %s, but its configuration is gone from %s, and the daemon would not start again",
 		status.Self, status.Cluster, s.Config)
-	return remedy.Add(fact, "restore the file from a backup, or %s, with this as its section node:\n    node: {%s}\nThen run %q",
-		source, node, "sudo buoy reload")
+	return remedy.Add(fact, "restore the file from a backup, or %s, with this as its section node:\n    node: {%s}\n"+
+		`Then run "sudo chown root:buoy %[3]s", "sudo chmod 640 %[3]s" and "sudo buoy reload"`,
+		source, node, s.Config)
 }
 
 // checkSameCluster returns an error if --join names a member of another cluster.

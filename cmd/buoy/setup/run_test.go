@@ -152,7 +152,7 @@ func TestLostConfiguration(t *testing.T) {
 	f := newFakeMember(t)
 	const node = `node: {id: lb1, listen: "10.114.0.2:7400"}`
 	f.write("buoy.yaml", "node:\n  listen:\nfloating_ips: []\n")
-	f.fails(Options{Yes: true}, "", "its configuration is gone", "copy it from another member", node)
+	f.fails(Options{Yes: true}, "", "its configuration is gone", "copy it from another member", node, "chmod 640")
 	if err := os.Remove(f.path("buoy.yaml")); err != nil {
 		t.Fatal(err)
 	}
