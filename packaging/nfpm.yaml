@@ -25,7 +25,11 @@ contents:
   - {dst: /etc/buoy, type: dir}
   - {dst: /etc/needrestart/conf.d, type: dir, packager: deb}
   # Upgrades and removals keep edited files. In the deb, `installed` copies these templates to /etc.
-  - {src: buoy.yaml, dst: /etc/buoy/buoy.yaml, type: config|noreplace, packager: rpm}
+  - src: buoy.yaml
+    dst: /etc/buoy/buoy.yaml
+    type: config|noreplace
+    packager: rpm
+    file_info: {group: buoy, mode: 0640}
   - {src: needrestart.conf, dst: /etc/needrestart/conf.d/buoy.conf, type: config|noreplace, packager: rpm}
   - {src: buoy.yaml, dst: /usr/share/buoy/buoy.yaml, packager: deb}
   - {src: needrestart.conf, dst: /usr/share/buoy/needrestart.conf, packager: deb}
@@ -51,6 +55,7 @@ overrides:
     depends: [systemd | systemd-standalone-sysusers]
   rpm:
     depends: [systemd]
+    scripts: {preinstall: preinstall}
 
 rpm:
   buildhost: buoy # not the name of the machine, which would differ
