@@ -22,7 +22,6 @@ write_files:
     content: |
       #!/bin/sh
       set -eu
-      umask 022                   # the unit's would make the file unreadable for the daemon
       file=/etc/buoy/buoy.yaml
       ! grep -qs "^bootstrap_expect: 3" $file || exit 0
 
@@ -48,6 +47,8 @@ write_files:
       peers: $peers
       END
       buoy check $file.new >/dev/null       # refuses it while one of the three is missing
+      chown root:buoy $file.new
+      chmod 0640 $file.new
       mv $file.new $file
 
   - path: /etc/haproxy/haproxy.cfg

@@ -25,7 +25,10 @@
   ansible.builtin.template:
     src: buoy.yaml.j2
     dest: /etc/buoy/buoy.yaml
-    mode: "0644"
+    # A new file is closed to other users. An existing one, such as that of the package, keeps its owner and mode.
+    owner: "{{ omit if buoy_present.content is defined else 'root' }}"
+    group: "{{ omit if buoy_present.content is defined else 'buoy' }}"
+    mode: "{{ omit if buoy_present.content is defined else '0640' }}"
     validate: buoy check %s
   notify: Reload buoy
 

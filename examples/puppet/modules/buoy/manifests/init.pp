@@ -47,9 +47,16 @@ class buoy (
       before  => Service['buoy'];
   }
 
+  # A new file is closed to other users. An existing one keeps its owner, group and mode.
+  if $facts['buoy_config_mode'] {
+    $access = { 'mode' => $facts['buoy_config_mode'] }
+  } else {
+    $access = { 'owner' => 'root', 'group' => 'buoy', 'mode' => '0640' }
+  }
+
   # With a mistake, Puppet stops here: the old file stays, and the daemon is not touched.
   concat { $file:
-    mode         => '0644',
+    *            => $access,
     validate_cmd => '/usr/bin/buoy check %',
     require      => Package['buoy'],
     notify       => Service['buoy'],
