@@ -57,9 +57,10 @@ func (m *machine) changesUser() {
 		chown balancer /etc/buoy/secret /etc/buoy/do-token`)
 	m.copyToHome("examples/buoy.service.d/user.conf")
 	const restart = "user.conf >/etc/systemd/system/buoy.service.d/user.conf; systemctl daemon-reload; systemctl restart buoy"
+	m.run("chmod o+r /etc/buoy/buoy.yaml") // Otherwise the daemon would not start without the group.
 	m.run("grep -v ^Group= " + restart)
 	m.awaitOutput("without the group, the bridge says what is missing", "journalctl --no-pager --unit buoy-bridge", "buoy.service needs Group=buoy")
-	m.run("cat " + restart)
+	m.run("chmod o-r /etc/buoy/buoy.yaml; cat " + restart)
 	m.awaitOutput("the daemon has another user", "stat -c %U /run/buoy/buoy.sock", "balancer\n")
 	m.awaitOutput("the bridge reaches it", `bash -c 'exec 3<>/dev/tcp/127.0.0.1/7401; printf "GET /metrics HTTP/1.0\r\n\r\n" >&3; cat <&3'`,
 		"buoy_bridge_switched_on_total{")

@@ -37,7 +37,8 @@ func TestSetupDetours(t *testing.T) {
 	lb2.wantFailure("buoy setup --yes --bridge", "its configuration is gone")
 	node := regexp.MustCompile(`node: \{.*\}`).FindString(lb2.wantFailure("buoy setup --yes", "copy it from another member", `"sudo buoy reload"`))
 	lb2.writeFile("/root/copy", regexp.MustCompile(`node:\n(  .*\n)+`).ReplaceAllString(lb1.run("cat /etc/buoy/buoy.yaml"), node+"\n"))
-	t.Log(lb2.run("install -m 644 copy /etc/buoy/buoy.yaml; buoy reload; systemctl restart buoy; buoy setup --yes"))
+	t.Log(lb2.run(`cp copy /etc/buoy/buoy.yaml; chown root:buoy /etc/buoy/buoy.yaml && chmod 640 /etc/buoy/buoy.yaml
+		buoy reload; systemctl restart buoy; buoy setup --yes`))
 }
 
 // wantFailure runs a shell command that must fail and must print each of texts. It returns the command's output.

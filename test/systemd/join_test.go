@@ -13,6 +13,8 @@ func TestJoinOnLayer2(t *testing.T) {
 	s.bindToAddresses()
 	s.setUp()
 	s.joinsAgain()
+	s.machines[2].hasClosedConfig() // Setup has removed the file of the other cluster, and has written a new one.
+	s.machines[2].isForItsGroupAlone()
 	s.checkFailover()
 }
 

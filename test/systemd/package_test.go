@@ -29,6 +29,7 @@ func findBuiltPackage(t *testing.T, extension string) string {
 func (m *machine) startsNothingUnasked() {
 	m.t.Helper()
 	m.run("apt install ./buoy_*.deb")
+	m.hasClosedConfig()
 	if state := m.runIgnoringStatus("systemctl is-enabled buoy || systemctl is-active buoy || true"); state != "disabled\ninactive\n" {
 		m.t.Errorf("%s: after the installation buoy is %s", m.name, state)
 	}
@@ -117,6 +118,7 @@ func (m *machine) installWithoutPackage(r readme, secret string) {
 	_, rest, _ := strings.Cut(r.install(m), "\n")
 	m.t.Log(m.run(typed + strings.Replace(rest, "buoy join ", "buoy join --replace ", 1)))
 	m.run(listLinkedFiles)
+	m.hasClosedConfig()
 	m.awaitOutput("it is back in its cluster", "buoy status", m.name+"     BACKUP")
 }
 
@@ -124,7 +126,9 @@ func (m *machine) installWithoutPackage(r readme, secret string) {
 func TestRPM(t *testing.T) {
 	root := requireImage(t)
 	const want = `installed: etc/buoy etc/buoy/buoy.yaml etc/needrestart/conf.d/buoy.conf usr/bin/buoy
+640 root buoy
 # edited
+644 root root
 upgraded: etc/buoy etc/buoy/buoy.yaml etc/buoy/secret etc/needrestart/conf.d/buoy.conf etc/systemd/system/multi-user.target.wants/buoy.service usr/bin/buoy
 removed: etc/buoy etc/buoy/buoy.yaml.rpmsave etc/buoy/secret
 `

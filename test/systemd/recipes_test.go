@@ -62,16 +62,28 @@ func TestRecipes(t *testing.T) {
 
 	lb1.keepsTiming(lb1.applyPuppet() + " || [ $? = 2 ]")
 	lb2.keepsTiming(lb2.playAnsible())
+	lb1.closesNewConfig(lb1.applyPuppet() + " || [ $? = 2 ]")
+	lb2.closesNewConfig(lb2.playAnsible())
 	lb3.run("! grep timing /etc/buoy/buoy.yaml")
 }
 
-// keepsTiming wants that the recipe has written no timing, and that it keeps the one that an operator adds.
+// keepsTiming wants that the recipe has written no timing, and that it keeps the one that an operator adds. The file
+// also keeps the owner and the mode that the operator gives it.
 func (m *machine) keepsTiming(recipe string) {
 	m.t.Helper()
 	m.run("buoy check | grep 'heartbeat 900ms' && ! grep timing /etc/buoy/buoy.yaml")
 	m.run("echo '" + setupTimingLine + "' >>/etc/buoy/buoy.yaml")
+	m.run("chown buoy:haproxy /etc/buoy/buoy.yaml; chmod 660 /etc/buoy/buoy.yaml")
 	m.t.Log(m.start(recipe)())
 	m.run("grep -A 1 ^timing: /etc/buoy/buoy.yaml | grep 900ms")
+	m.wantConfigAccess("660 buoy haproxy")
+}
+
+// closesNewConfig wants that the recipe closes a buoy.yaml that it creates itself, without the package's template.
+func (m *machine) closesNewConfig(recipe string) {
+	m.t.Helper()
+	m.t.Log(m.start("rm /etc/buoy/buoy.yaml; " + recipe)())
+	m.hasClosedConfig()
 }
 
 // TestRecipesUpgradeOnLayer2 forms a cluster of the previous release with examples/ansible, and upgrades it in the same

@@ -67,6 +67,7 @@ func TestService(t *testing.T) {
 		journalctl --unit buoy | grep 'not reloaded: .*found the number 300'
 		sed -i 's/^priority: 300/priority: 104/' /etc/buoy/buoy.yaml; systemctl reload buoy`)
 
+	lb2.followsAdviceOnAccess()
 	lb2.outlivesTheJournal()
 
 	began := time.Now()
@@ -148,13 +149,14 @@ func (m *machine) isUnprivileged() {
 	const look = `cd /proc/$(systemctl show --property MainPID --value buoy)
 		ps() { sed -n "s/^$1:[[:space:]]*//p" status; }
 		stat -c %U .; id -nG buoy; ps CapEff; ps CapBnd; ps NoNewPrivs; sed -n 's/Max core file size *//p' limits
-		stat -c '%n %A %U %G' /etc/buoy/secret /etc/buoy/do-token /var/lib/buoy /run/buoy /run/buoy/buoy.sock`
+		stat -c '%n %A %U %G' /etc/buoy/buoy.yaml /etc/buoy/secret /etc/buoy/do-token /var/lib/buoy /run/buoy /run/buoy/buoy.sock`
 	const want = `buoy
 buoy haproxy
 0000000000000000
 0000000000000000
 1
 0                    0                    bytes     
+/etc/buoy/buoy.yaml -rw-r----- root buoy
 /etc/buoy/secret -rw------- buoy root
 /etc/buoy/do-token -rw------- buoy root
 /var/lib/buoy drwx------ buoy buoy
@@ -173,6 +175,37 @@ func (m *machine) isForItsGroupAlone() {
 	m.run("runuser --user alice -- buoy status")
 	if out := m.runIgnoringStatus("runuser --user bob -- buoy status || echo $?"); !strings.Contains(out, "permission denied") || !strings.HasSuffix(out, "\n1\n") {
 		m.t.Errorf("%s: a stranger asks for the status: %s", m.name, out)
+	}
+	m.run("runuser --user alice -- buoy check")
+	m.wantFailure("runuser --user bob -- buoy check", "sudo, or add the user to the group buoy")
+}
+
+// hasClosedConfig wants that only root and the group buoy can read buoy.yaml.
+func (m *machine) hasClosedConfig() {
+	m.t.Helper()
+	m.wantConfigAccess("640 root buoy")
+}
+
+// wantConfigAccess wants the mode, the owner and the group of buoy.yaml.
+func (m *machine) wantConfigAccess(want string) {
+	m.t.Helper()
+	if got := m.run("stat -c '%a %U %G' /etc/buoy/buoy.yaml"); got != want+"\n" {
+		m.t.Errorf("%s: buoy.yaml has %q, want %q", m.name, got, want)
+	}
+}
+
+// followsAdviceOnAccess makes buoy.yaml unreadable for the daemon, and types the remedy of the doctor and of a reload.
+func (m *machine) followsAdviceOnAccess() {
+	m.t.Helper()
+	for _, command := range []string{"buoy doctor --json", "buoy reload"} {
+		m.run("chown root:root /etc/buoy/buoy.yaml; chmod 600 /etc/buoy/buoy.yaml")
+		said := strings.ReplaceAll(m.runIgnoringStatus(command+" 2>&1"), `\u0026`, "&")
+		advice := regexp.MustCompile(`chown root:.*? chmod 640 /etc/buoy/buoy.yaml`).FindString(said)
+		if advice == "" {
+			m.t.Fatalf("%s: %s gives no remedy:\n%s", m.name, command, said)
+		}
+		m.run(advice + "; buoy reload")
+		m.hasClosedConfig()
 	}
 }
 

@@ -185,6 +185,7 @@ func (s *scene) setUp() {
 		m.awaitOutput("all are members", status, formed)
 		m.hidesSecrets(codes)
 		m.isSetUp()
+		m.hasClosedConfig()
 	}
 	s.awaitServedBy("lb1")
 }
