@@ -149,7 +149,8 @@ func (m *machine) isUnprivileged() {
 	const look = `cd /proc/$(systemctl show --property MainPID --value buoy)
 		ps() { sed -n "s/^$1:[[:space:]]*//p" status; }
 		stat -c %U .; id -nG buoy; ps CapEff; ps CapBnd; ps NoNewPrivs; sed -n 's/Max core file size *//p' limits
-		stat -c '%n %A %U %G' /etc/buoy/buoy.yaml /etc/buoy/secret /etc/buoy/do-token /var/lib/buoy /run/buoy /run/buoy/buoy.sock`
+		stat -c '%n %A %U %G' /etc/buoy/buoy.yaml
+		stat -c '%n %A %U %G' /etc/buoy/secret /etc/buoy/do-token /var/lib/buoy /run/buoy /run/buoy/buoy.sock`
 	const want = `buoy
 buoy haproxy
 0000000000000000

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -108,4 +109,18 @@ func TestRepairKeepsAttributes(t *testing.T) {
 	if got := describeFile(t, f.path("buoy.yaml")); got != want || f.read("buoy.yaml") != fitting {
 		t.Errorf("%q, want %q\n%s", got, want, f.read("buoy.yaml"))
 	}
+}
+
+func TestJoinerIsToldToCopyAMissingScript(t *testing.T) {
+	member, _ := newMember(t)
+	code, _, err := member.Invite(func(context.Context, peernet.InviteRequest) (peernet.InviteAnswer, error) {
+		return peernet.InviteAnswer{Cluster: "web", Needs: []string{"/nonexistent/script.sh"}}, nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := newFakeMachine(t)
+	f.startHAProxy(siteConfig)
+	f.write("code", peernet.WithAddress(code, member.API().Addr().String()))
+	f.fails(Options{Yes: true, CodeFile: f.path("code")}, "", "/nonexistent/script.sh", "copy them from another member")
 }

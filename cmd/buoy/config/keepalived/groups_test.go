@@ -13,7 +13,8 @@ import (
 func formatThreeInstances(settings string) (text string) {
 	for i, name := range []string{"A", "B", "C"} {
 		own := map[string]string{"B": settings}[name]
-		text += fmt.Sprintf("vrrp_instance %s {\ninterface eth0\n%s\nvirtual_ipaddress { 10.0.0.%d }\n}\n", name, own, i+1)
+		const format = "vrrp_instance %s {\ninterface eth0\n%s\nvirtual_ipaddress { 10.0.0.%d }\n}\n"
+		text += fmt.Sprintf(format, name, own, i+1)
 	}
 	return text
 }
@@ -73,7 +74,10 @@ func TestRefusedGroups(t *testing.T) {
 		{start + "group { A B }\n", "", ":1: vrrp_sync_group: found { without its }"},
 		{start + "group { A B\n", "", ":2: group: found { without its }"},
 		{start + "group\nA\nB\n}", "", ":2: group: found no {"},
-		{start + "A\nB\n}\n}", "", ":5: found } without its {, after the end of the vrrp_sync_group that begins in line 1"},
+		{
+			start + "A\nB\n}\n}", "",
+			":5: found } without its {, after the end of the vrrp_sync_group that begins in line 1",
+		},
 		{"vrrp_sync_group {\ngroup { A C }\n}", "", ":1: vrrp_sync_group: found no name"},
 		{start + "A\nB\n}", "site", ":1: vrrp_sync_group site has no members"},
 		{start + "group { A }\n}", "", "vrrp_sync_group site (keepalived.conf:1) has only one member"},
