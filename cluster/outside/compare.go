@@ -41,8 +41,8 @@ type CompareOptions struct {
 	// Private is the address at which the other members reach this member. Requests to the local balancer go there if this
 	// machine does not have the address at which clients would arrive.
 	Private netip.Addr
-	// Loopback is where the local balancer may have binds for buoy's own requests. It may be the zero Addr.
-	Loopback netip.Addr
+	// Loopback lists the addresses at which the local balancer may have binds for buoy's own requests, the best first.
+	Loopback []netip.Addr
 	// Locate looks up the addresses of this machine and of the cloud's API. If Locate is nil, the Comparer contacts only the
 	// local balancer.
 	Locate func(context.Context) Location

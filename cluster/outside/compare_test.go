@@ -274,7 +274,7 @@ func TestOwnRequestsGoWhereThePortIsOpen(t *testing.T) {
 	}
 	for isHolder, want := range map[bool]netip.Addr{true: second, false: loopback} {
 		comparer := NewComparer(CompareOptions{
-			Private: netip.MustParseAddr("127.0.4.9"), Loopback: loopback,
+			Private: netip.MustParseAddr("127.0.4.9"), Loopback: []netip.Addr{loopback},
 			Locate: func(context.Context) Location {
 				return Location{LocalAddrs: map[netip.Addr]netip.Addr{first: first, second: second}}
 			},

@@ -64,10 +64,12 @@ func (c *Comparer) chooseLocalEndpoint(ip netip.Addr, port uint16) netip.AddrPor
 	if c.isLocal(preferred) {
 		return netip.AddrPortFrom(preferred, port) // The port is closed or redirected.
 	}
-	loopback := c.options.Loopback
-	if _, servesPrivate := c.options.Protocol(private); !servesPrivate && loopback.IsValid() {
-		if slices.Contains(findListeners([]netip.Addr{loopback}, port), loopback) {
-			return netip.AddrPortFrom(loopback, port)
+	if _, servesPrivate := c.options.Protocol(private); servesPrivate {
+		return private
+	}
+	for _, listener := range findListeners(c.options.Loopback, port) {
+		if listener.IsLoopback() {
+			return netip.AddrPortFrom(listener, port)
 		}
 	}
 	return private

@@ -205,6 +205,28 @@ func TestMigrationOfServicesWithTheirOwnAddresses(t *testing.T) {
 	s.awaitOnlyHolder(s.lb1)
 }
 
+// TestMigrationWithABalancerThatHadNoKeepalived has a site at each balancer's own public address, which setup would copy to
+// any other floating IP than keepalived's.
+func TestMigrationWithABalancerThatHadNoKeepalived(t *testing.T) {
+	sections := siteSection + formatService("admin", "http", "198.51.100.7:8404", remoteServer+":8002")
+	s := prepareBoundSite(t, sections, siteIP+":80")
+	s.migrate()
+	lb4 := bootMachine(t, s.lb1.image, 4)
+	lb4.configureNetwork()
+	lb4.awaitBoot()
+	lb4.copyToHome(findBuiltPackage(t, ".deb"))
+	lb4.addSection(sections)
+	code := codePattern.FindString(s.lb1.run("buoy invite"))
+	lb4.runInTerminal("apt install ./buoy_*.deb && buoy setup", answer{question: codeQuestion, text: code, secret: true}, answerYes)
+	lb4.isSetUp()
+	for _, m := range []*machine{s.lb1, lb4} {
+		if shown := m.run("grep -h -e 'bind.*8404' -e ^ports /etc/haproxy/haproxy.cfg /etc/buoy/buoy.yaml"); strings.Count(shown, "8404") != 1 {
+			t.Errorf("%s offers the site of its own address at a floating IP:\n%s", m.name, shown)
+		}
+	}
+	s.awaitOnlyHolder(s.lb1)
+}
+
 func TestMigrationOfTwoSitesOnOnePort(t *testing.T) {
 	shop := formatService("shop", "http", databaseIP+":80", remoteServer+":8002")
 	s := prepareBoundSite(t, siteSection+shop, siteIP+":80", databaseIP+":80")

@@ -152,6 +152,9 @@ func (d *doctor) examineFrontends(ctx context.Context, ip, local netip.Addr, bou
 			found = append(found, newProblem(check, d.listenRemedy(at), "%s does not listen at %s, where packets to %s arrive", d.describeBalancer(), at, ip))
 		}
 	}
+	if len(found) == 0 && len(bound) > 0 {
+		return []Finding{newSkipped(check, fmt.Sprintf("%s listens only at other floating IPs than %s", d.describeBalancer(), ip))}
+	}
 	return found
 }
 

@@ -39,7 +39,7 @@ func (r *Running) JudgeBridge(h Host, balancers []netip.Addr) (state BridgeState
 // lacksPrivateBind reports whether one of the sites is not bound at the private address, although it could be.
 func lacksPrivateBind(sites []bind, owners *portOwners) bool {
 	return slices.ContainsFunc(sites, func(b bind) bool {
-		return owners.file.lacksBind(b, owners.host.Private) && owners.findPrivateObstacle(b) == ""
+		return owners.file.lacksBind(b, owners.host.Private) && owners.findPrivateObstacle(b) == (portOwner{})
 	})
 }
 
@@ -109,6 +109,7 @@ func (r *Running) ProposeBridge(h Host, balancers []netip.Addr) Plan {
 			}
 		}
 	}
+	p.addReservations()
 	p.finish()
 	return *p
 }

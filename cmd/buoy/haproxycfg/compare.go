@@ -118,8 +118,3 @@ func (r *Running) Validate(ctx context.Context) error {
 	}
 	return r.validateFile(ctx, r.Path)
 }
-
-// BindsAt reports whether the file has a bind that gets the connections to this address.
-func (r *Running) BindsAt(at netip.AddrPort) bool {
-	return len(r.parse().findBinds(at.Addr(), int(at.Port()))) > 0
-}

@@ -1,7 +1,6 @@
 package haproxycfg
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 )
@@ -9,9 +8,14 @@ import (
 // This file decides which bind lines are copied to which addresses. A copy makes a service answer at a further address,
 // so the plan also records what the operator has to be told.
 
-// SelfTestAddr is where setup adds binds that only the daemon uses. Programs of this machine may already use 127.0.0.1,
+// The addresses at which setup adds binds that only the daemon uses. Programs of this machine may already use 127.0.0.1,
 // with TLS or the PROXY protocol.
-var SelfTestAddr = loopback.Next()
+var (
+	// SelfTestAddr has the monitor URL, whose bind is plain whatever its port is, and the sites without TLS.
+	SelfTestAddr = loopback.Next()
+	// TLSTestAddr has the sites with TLS.
+	TLSTestAddr = SelfTestAddr.Next()
+)
 
 // arrival is a floating IP, and the address at which its clients arrive on this machine.
 type arrival struct{ floating, local netip.Addr }
@@ -59,11 +63,17 @@ func (p *Plan) addFloatingBinds(sites []bind, h Host, owners *portOwners) {
 			if (isFloating && b.addr != to.floating) || !p.file.lacksBind(b, to.local) {
 				continue
 			}
-			if owner := owners.findOwner(b, to.local); owner != "" {
-				p.leaveOut(b, to.local, owner, "clients of "+to.floating.String()+" do not reach %s there")
+			if owner := owners.findOwner(b, to.local); owner != (portOwner{}) {
+				p.leaveOut(omission{b, to.local, owner, to.floating})
 			} else if p.copyBind(b, to.local) {
 				p.noteOpening(b, to.floating, false)
 			}
+		}
+	}
+	for _, to := range targets {
+		listensThere := func(b bind) bool { return !b.hasKnownAddress() || p.listensAt(to.local, b.firstPort) }
+		if !slices.ContainsFunc(sites, listensThere) {
+			p.unusedIPs = append(p.unusedIPs, to.floating.String())
 		}
 	}
 }
@@ -73,8 +83,8 @@ func (p *Plan) addFloatingBinds(sites []bind, h Host, owners *portOwners) {
 func (p *Plan) addPrivateBinds(sites []bind, h Host, owners *portOwners, others []netip.Addr) {
 	var relayed []bind
 	for _, b := range sites {
-		if obstacle := owners.findPrivateObstacle(b); obstacle != "" {
-			p.leaveOut(b, h.Private, obstacle, "the bridge cannot relay %s")
+		if obstacle := owners.findPrivateObstacle(b); obstacle != (portOwner{}) {
+			p.leaveOut(omission{bind: b, at: h.Private, owner: obstacle})
 			continue
 		}
 		relayed = append(relayed, b)
@@ -84,7 +94,7 @@ func (p *Plan) addPrivateBinds(sites []bind, h Host, owners *portOwners, others 
 	}
 	for _, b := range relayed {
 		for _, ip := range others {
-			if p.file.lacksBind(b, ip) && owners.findOwner(b, ip) == "" {
+			if p.file.lacksBind(b, ip) && owners.findOwner(b, ip) == (portOwner{}) {
 				p.copyBind(b, ip)
 			}
 		}
@@ -94,18 +104,28 @@ func (p *Plan) addPrivateBinds(sites []bind, h Host, owners *portOwners, others 
 // addSelfTestBinds makes the web sites answer on loopback. With layer2, a standby lacks the floating IPs, so it could
 // otherwise neither see its certificates nor send requests to itself.
 func (p *Plan) addSelfTestBinds(sites []bind, h Host, owners *portOwners) {
-	// If several sites have a port, the holder tests that of the first floating IP.
-	sites = slices.DeleteFunc(slices.Clone(sites), func(b bind) bool {
-		isWeb := b.section.mode == "http" || b.firstPort == 80 || b.firstPort == 443
-		return !isWeb || !slices.Contains(p.Ports, uint16(b.firstPort)) || !p.file.lacksBind(b, h.Private)
-	})
-	position := func(b bind) int { return slices.Index(h.LocalAddrs, b.addr) }
-	slices.SortStableFunc(sites, func(a, b bind) int { return cmp.Compare(position(a), position(b)) })
 	for _, b := range sites {
-		if !p.listensAt(SelfTestAddr, b.firstPort) && owners.findOwner(b, SelfTestAddr) == "" {
-			p.addCopy(b, SelfTestAddr, false)
+		isWeb := b.section.mode == "http" || b.firstPort == 80 || b.firstPort == 443
+		if !isWeb || !slices.Contains(p.Ports, uint16(b.firstPort)) || !p.file.lacksBind(b, h.Private) {
+			continue
+		}
+		at := SelfTestAddr
+		if b.hasOption("ssl") {
+			at = TLSTestAddr
+		}
+		if !p.listensAt(at, b.firstPort) && owners.findOwner(b, at) == (portOwner{}) {
+			p.addCopy(b, at, false)
 		}
 	}
+}
+
+// sortByFloatingIP returns the binds in the order of the floating IPs, followed by those at other addresses.
+func (h Host) sortByFloatingIP(binds []bind) []bind {
+	positions := map[netip.Addr]int{} // They are negative, so that an unknown address comes last.
+	for i, local := range h.LocalAddrs {
+		positions[local] = i - len(h.LocalAddrs)
+	}
+	return slices.SortedStableFunc(slices.Values(binds), func(a, b bind) int { return positions[a.addr] - positions[b.addr] })
 }
 
 // lacksBind reports whether the port of b is known, and the file has no bind for it at ip.
@@ -143,12 +163,17 @@ func (p *Plan) addCopy(b bind, ip netip.Addr, transparent bool) {
 	if transparent {
 		text += " transparent"
 	}
+	p.addBind(b, text, listenAddress{at, uint16(b.lastPort), transparent})
+}
+
+// addBind plans the bind line text below that of b. The line makes HAProxy listen at the address at.
+func (p *Plan) addBind(b bind, text string, at listenAddress) {
 	if p.copiedFrom == nil {
 		p.copiedFrom = map[netip.AddrPort]bind{}
 	}
-	p.copiedFrom[at] = b
+	p.copiedFrom[at.AddrPort] = b
 	p.addLine(b.section, b.line, text)
-	p.newListeners = append(p.newListeners, listenAddress{at, uint16(b.lastPort), transparent})
+	p.newListeners = append(p.newListeners, at)
 }
 
 // servesLike reports whether clients get the same from both binds.

@@ -1,6 +1,7 @@
 package haproxycfg
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -83,11 +84,11 @@ func TestWhichBindsAreCopied(t *testing.T) {
 		},
 		"a standby can see its certificates": {
 			host: layer2, config: listenSection("www", "http", "198.51.100.100:443 ssl crt site.pem", remote),
-			binds: "127.0.0.2:443", monitor: "https://127.0.0.2:443/buoy-health",
+			binds: "127.0.0.2:443 127.0.0.3:443", monitor: "http://127.0.0.2:443/buoy-health",
 		},
-		"the monitor cannot use the site's options": {
-			host: layer2, config: listenSection("www", "http", "198.51.100.100:443 ssl crt site.pem strict-sni", remote),
-			binds: "127.0.0.2:443 127.0.0.3:443", monitor: "http://127.0.0.3:443/buoy-health",
+		"a plain bind for the monitor shows no certificates": {
+			host: layer2, config: listenSection("www", "http", "198.51.100.100:443 ssl crt site.pem\n  bind 127.0.0.2:443", remote),
+			binds: "127.0.0.3:443",
 		},
 		"the balancer is the server": {
 			host: layer2, config: database("10.114.0.2:3306"), binds: "127.0.0.2:3306", monitor: "tcp://127.0.0.2:3306",
@@ -110,12 +111,13 @@ func TestWhichBindsAreCopied(t *testing.T) {
 		},
 		"clients arrive at the server's address": {
 			host: newPrivateHost(host.Private), config: site + database("10.114.0.2:3306"), binds: "10.114.0.2:80 127.0.0.2:80",
-			effect: "clients of 10.114.0.2 do not reach port 3306",
+			effect: "clients of 10.114.0.2 do not reach database",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := configured(common + test.config).Propose(test.host)
+			p.unusedIPs = nil // TestUnusedAddressIsNamed covers that sentence.
 			effects := p.DescribeEffects()
 			isWrong := listAddedBinds(p) != test.binds || p.ManualReason != "" ||
 				(test.monitor != "" && p.Monitor != test.monitor) || (test.ports != nil && !slices.Equal(p.Ports, test.ports)) ||
@@ -127,6 +129,28 @@ func TestWhichBindsAreCopied(t *testing.T) {
 				t.Errorf("after the monitor %s, a second run has:\n%s", p.Monitor, describe(again))
 			}
 		})
+	}
+}
+
+func TestUnusedAddressIsNamed(t *testing.T) {
+	t.Parallel()
+	h := newFloatingHost(true)
+	h.Inherited = h.LocalAddrs[2:]
+	p := configured(common + listenSection("site", "http", "198.51.100.100:80", "10.114.0.50:80")).Propose(h)
+	if got := p.DescribeEffects(); !strings.HasPrefix(got, "No site of HAProxy listens at 198.51.100.101. ") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestEffectsOfALargeFileStayShort(t *testing.T) {
+	t.Parallel()
+	var config strings.Builder
+	for port := 1000; port < 2000; port++ {
+		server := fmt.Sprintf("10.114.0.%d:%d", 2+48*(port%2), port)
+		config.WriteString(listenSection(fmt.Sprint("s", port), "tcp", fmt.Sprint("198.51.100.100:", port), server))
+	}
+	if got := configured(common + config.String()).Propose(newFloatingHost(false)).DescribeEffects(); len(got) > 2000 {
+		t.Errorf("%d characters:\n%s", len(got), got)
 	}
 }
 
@@ -152,7 +176,7 @@ func TestBridgeLeavesAServerItsPort(t *testing.T) {
 	}
 }
 
-// TestRunningProgramKeepsItsPort has a program that no server line names.
+// TestRunningProgramKeepsItsPort has a program that no server line names, and that stops after the first run.
 func TestRunningProgramKeepsItsPort(t *testing.T) {
 	t.Parallel()
 	s := start(t, www)
@@ -166,6 +190,10 @@ func TestRunningProgramKeepsItsPort(t *testing.T) {
 		t.Errorf("got:\n%s%s", describe(p), p.DescribeEffects())
 	}
 	if err := s.Apply(t.Context(), p); err != nil {
-		t.Error(err)
+		t.Fatal(err)
+	}
+	other.Close()
+	if again := configured(string(s.file(t, "haproxy.cfg"))).Propose(s.host); len(again.Added) > 0 {
+		t.Errorf("while the program is stopped, a second run adds:\n%s", again)
 	}
 }

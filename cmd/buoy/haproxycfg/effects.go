@@ -10,6 +10,12 @@ import (
 	"github.com/buoy-lb/buoy/internal/oneline"
 )
 
+// maxShownServices is how many services a sentence names, and maxShownOmissions how many omissions get a sentence.
+const (
+	maxShownServices  = 20
+	maxShownOmissions = 5
+)
+
 // opening lists the binds whose services a plan makes answer at one further address.
 type opening struct {
 	address   netip.Addr // a floating IP, or the private address
@@ -26,13 +32,46 @@ func (p *Plan) noteOpening(b bind, address netip.Addr, isPrivate bool) {
 	p.openings[i].binds = append(p.openings[i].binds, b)
 }
 
-// leaveOut records that b gets no copy at ip, and why. effect says what follows, with %s for the port.
-func (p *Plan) leaveOut(b bind, ip netip.Addr, reason, effect string) {
-	ports := describeBindPorts([]bind{b})
-	note := fmt.Sprintf("HAProxy will not listen at %s of %v, because %s. So %s.", ports, ip, reason, fmt.Sprintf(effect, ports))
-	if !slices.Contains(p.omissions, note) {
-		p.omissions = append(p.omissions, note)
+// omission is a copy of a bind that a plan leaves out.
+type omission struct {
+	bind     bind
+	at       netip.Addr
+	owner    portOwner
+	floating netip.Addr // the floating IP whose clients arrive at that address; zero for the private address
+}
+
+// leaveOut records an omission, unless another bind has caused it already.
+func (p *Plan) leaveOut(left omission) {
+	isSame := func(other omission) bool { return other.at == left.at && other.bind.firstPort == left.bind.firstPort }
+	if !slices.ContainsFunc(p.omissions, isSame) {
+		p.omissions = append(p.omissions, left)
 	}
+}
+
+// describeOmissions says which ports the plan leaves out, why, and what follows.
+func (p Plan) describeOmissions() (sentences []string) {
+	var further []bind
+	for i, left := range p.omissions {
+		if i >= maxShownOmissions {
+			further = append(further, left.bind)
+			continue
+		}
+		ports := describeBindPorts([]bind{left.bind})
+		effect := "the bridge cannot relay " + ports
+		if left.floating.IsValid() {
+			effect = fmt.Sprintf("clients of %v do not reach %s there", left.floating, left.bind.section.name)
+		}
+		const format = "HAProxy will not listen at %s of %v, because %s. So %s."
+		sentences = append(sentences, fmt.Sprintf(format, ports, left.at, left.owner.reason, effect))
+	}
+	if len(further) > 0 {
+		sentences = append(sentences, fmt.Sprintf("For such reasons, setup also leaves out %s.", describeBindPorts(further)))
+	}
+	if len(p.unusedIPs) > 0 {
+		const format = "No site of HAProxy listens at %s. To offer one there, add a bind line for it yourself."
+		sentences = append(sentences, fmt.Sprintf(format, fsm.ListNames(p.unusedIPs, len(p.unusedIPs))))
+	}
+	return sentences
 }
 
 // DescribeEffects says in whole sentences which services the new bind lines make answer at which addresses, and which
@@ -58,7 +97,7 @@ func (p Plan) DescribeEffects() string {
 		where := fsm.ListNames(addresses[services], len(addresses[services]))
 		public = append(public, fmt.Sprintf("HAProxy will then offer %s to everybody who can reach %s.", services, where))
 	}
-	return oneline.CleanLines(strings.Join(slices.Concat(public, private, p.omissions), "\n"))
+	return oneline.CleanLines(strings.Join(slices.Concat(public, private, p.describeOmissions()), "\n"))
 }
 
 // describeServices names the sections of the binds with their ports, such as "www (port 80) and db (port 3306)". The
@@ -73,6 +112,9 @@ func describeServices(binds []bind) string {
 		}
 		services = append(services, fmt.Sprintf("%s (%s)", section.name, describeBindPorts(binds[:count])))
 		binds = binds[count:]
+	}
+	if more := len(services) - maxShownServices; more > 0 {
+		services = append(services[:maxShownServices], fmt.Sprint(more, " more"))
 	}
 	last := len(services) - 1
 	if last == 0 {

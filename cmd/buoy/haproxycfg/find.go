@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -50,10 +51,11 @@ type Running struct {
 	parseOnce sync.Once
 	parsed    *file
 
-	cache   *Cache // the Cache that has dropped content, or nil; its lock guards the answers below
-	mention answer[bool]
-	bridge  answer[BridgeState]
-	servers answer[[]localServer]
+	cache        *Cache // the Cache that has dropped content, or nil; its lock guards the answers below
+	mention      answer[bool]
+	bridge       answer[BridgeState]
+	servers      answer[[]localServer]
+	reservations answer[[]netip.AddrPort]
 }
 
 // parse returns the parsed configuration. Only the first call parses it.

@@ -22,8 +22,9 @@ const (
 	// resolveTimeout limits the lookups of all servers' names together. A name without an answer counts as another
 	// machine.
 	resolveTimeout = time.Second
-	// maxLookups is how many of these lookups run at a time.
-	maxLookups = 16
+	// maxLookups is how many of these lookups run at a time. It is high, so that names without an answer do not use up
+	// the time of those in /etc/hosts.
+	maxLookups = 256
 )
 
 // localServer is a server line that names a program on a balancer.

@@ -28,9 +28,10 @@ type Plan struct {
 	file          *file
 	newListeners  []listenAddress // the addresses of the new bind lines
 	canOpenSocket func(socket string) bool
-	copiedFrom    map[netip.AddrPort]bind // the original of each new bind line that is a copy
-	openings      []opening               // where these copies make services answer
-	omissions     []string                // a sentence about each copy that is left out
+	copiedFrom    map[netip.AddrPort]bind // the original of each new bind line
+	openings      []opening               // where these lines make services answer
+	omissions     []omission              // the copies that are left out
+	unusedIPs     []string                // the floating IPs at which no site will listen
 }
 
 // MisjudgedClients says what happens to clients as long as Rules are not corrected.

@@ -49,11 +49,15 @@ func findTLSEndpoints(ctx context.Context, c *config.Config) (all []tlsEndpoint)
 }
 
 // listArrivalAddresses returns the local address of each floating IP. If this machine lacks that address, because only
-// the holder has it, the result of chooseStandbyAddress takes its place.
+// the holder has it, setup's bind on loopback or else the private address takes its place. listening is the result of
+// listHTTPSListeners.
 func listArrivalAddresses(ctx context.Context, c *config.Config, listening map[netip.Addr]bool) (all []netip.Addr) {
 	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
-	standIn := chooseStandbyAddress(ctx, c, listening)
+	standIn := c.Node.Advertise.Addr()
+	if listening[haproxycfg.TLSTestAddr] {
+		standIn = haproxycfg.TLSTestAddr
+	}
 	ips, err := wiring.LocalAddrs(ctx, c)
 	if err != nil { // Other checks report that the metadata service fails.
 		return []netip.Addr{standIn}
@@ -70,17 +74,6 @@ func listArrivalAddresses(ctx context.Context, c *config.Config, listening map[n
 		all = append(all, ip)
 	}
 	return all
-}
-
-// chooseStandbyAddress returns where a machine without the floating IPs reaches its HTTPS sites: at the bind that setup
-// adds on loopback, unless HAProxy has one at the private address. listening is the result of listHTTPSListeners.
-func chooseStandbyAddress(ctx context.Context, c *config.Config, listening map[netip.Addr]bool) netip.Addr {
-	private := netip.AddrPortFrom(c.Node.Advertise.Addr(), httpsPort)
-	bindsPrivate := func(haproxy *haproxycfg.Running) bool { return haproxy.BindsAt(private) }
-	if listening[haproxycfg.SelfTestAddr] && !slices.ContainsFunc(FindCheckedHAProxies(ctx, c), bindsPrivate) {
-		return haproxycfg.SelfTestAddr
-	}
-	return private.Addr()
 }
 
 // listHTTPSListeners returns the addresses at which a socket listens at httpsPort, or none if the kernel does not tell.

@@ -246,7 +246,7 @@ func TestHandshakesLeaveNoSockets(t *testing.T) {
 // TestStandbyUsesTheBindOnLoopback has a standby with layer2, which lacks the floating IP.
 func TestStandbyUsesTheBindOnLoopback(t *testing.T) {
 	defer func(former uint16) { httpsPort = former }(httpsPort)
-	l, err := net.Listen("tcp", "127.0.0.2:0")
+	l, err := net.Listen("tcp", "127.0.0.3:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,6 +257,18 @@ func TestStandbyUsesTheBindOnLoopback(t *testing.T) {
 	c.Node.Advertise = netip.MustParseAddrPort("127.0.0.1:7400")
 	if got := findTLSEndpoints(t.Context(), c); len(got) != 1 || got[0].AddrPort != bound {
 		t.Errorf("got %v, want %v", got, bound)
+	}
+
+	// The bind for the monitor URL has no certificates, even at the port of HTTPS.
+	l.Close()
+	monitor, err := net.Listen("tcp", "127.0.0.2:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer monitor.Close()
+	httpsPort = netip.MustParseAddrPort(monitor.Addr().String()).Port()
+	if got := findTLSEndpoints(t.Context(), c); len(got) != 1 || got[0].Addr() != c.Node.Advertise.Addr() {
+		t.Errorf("got %v, want the private address", got)
 	}
 }
 

@@ -34,6 +34,7 @@ type machineFacts struct {
 	status  *view.Status        // of the daemon; nil if it does not run
 
 	keepalived *vrrp.Keepalived // nil if none runs
+	inherited  []netip.Addr     // the addresses that the cluster which this machine joins has taken over from keepalived
 	template   config.Template  // what the operator has added, if buoy.yaml is still the package's template
 }
 
@@ -253,6 +254,7 @@ func (s *Setup) newHAProxyHost(m *machineFacts, c *config.Config, localAddrs []n
 	host := hostcheck.Installation{Config: c, LocalAddrs: localAddrs}.HAProxyHost()
 	host.Private, host.Ports = m.private, cmp.Or(m.config, &config.Config{}).Ports
 	host.CanOpenSocket, host.SocketDir = s.Machine.canDaemonOpen, haproxycfg.FindSocketDir()
+	host.Inherited = append(host.Inherited, m.inherited...)
 	if m.migrates() {
 		host.Inherited = slices.Concat(host.Inherited, m.keepalived.ListConfigured(), findKeepalivedAddresses(m))
 	}

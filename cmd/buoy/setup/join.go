@@ -70,6 +70,10 @@ func (s *Setup) planJoin(ctx context.Context, m *machineFacts) (*plan, error) {
 			return nil, err
 		}
 	}
+	m.inherited = answer.Inherited
+	if m.haproxy != nil && !m.migrates() && len(m.inherited) > 0 {
+		s.planKeepalivedList(p, m.inherited) // Later runs of setup need it too.
+	}
 	if m.haproxy != nil && m.migrates() {
 		err = s.composeJoinBesideKeepalived(ctx, m, p, answer.Config)
 	} else {

@@ -19,7 +19,7 @@ func NewComparer(current func() *config.Config, haproxy *HAProxySites) *outside.
 	}
 	o := outside.CompareOptions{
 		Private:  c.Node.Advertise.Addr(),
-		Loopback: haproxycfg.SelfTestAddr,
+		Loopback: []netip.Addr{haproxycfg.TLSTestAddr, haproxycfg.SelfTestAddr},
 		Enabled:  func() bool { return current().Pair && c.Provider.Cloud != nil },
 		Protocol: haproxy.findProtocol,
 		Sites: func() ([]string, bool) {
