@@ -131,14 +131,18 @@ func (replacingNetwork) Queue(at netip.AddrPort) (waiting int, listening bool, e
 	return 0, at.Addr() == testAnchor, nil
 }
 
-func (replacingNetwork) FindListeners(ips []netip.Addr, _ uint16) ([]netip.Addr, error) {
+func (replacingNetwork) FindListeners(ips []netip.Addr, ports []uint16) (map[uint16][]netip.Addr, error) {
 	listeners := make([]netip.Addr, len(ips))
 	for i, ip := range ips {
 		if ip == testAnchor {
 			listeners[i] = ip
 		}
 	}
-	return listeners, nil
+	found := map[uint16][]netip.Addr{}
+	for _, port := range ports {
+		found[port] = listeners
+	}
+	return found, nil
 }
 
 func (n replacingNetwork) HalfOpen(ctx context.Context, addresses []netip.AddrPort) []error {

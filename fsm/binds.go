@@ -75,45 +75,61 @@ func (s *AddressSet) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Binds says at which floating IPs the clients' ports are open on one balancer or, in a Demand, have to be open on all.
+// Binds says at which floating IPs the clients' ports are open on one balancer.
 type Binds struct {
 	// Checksum identifies the list of floating IPs to which the sets refer; see [SortAddresses].
 	Checksum uint32 `json:"checksum,omitempty"`
 	// IsDirect says that clients are known to arrive at the addresses to which the sets refer. Otherwise NAT may
 	// deliver them to any address, so the sets prove nothing. With `provider: command`, only a holder can tell.
 	IsDirect bool `json:"direct,omitempty"`
-	// Ports is sorted. A balancer leaves out a port that NAT redirects, or about which the kernel does not tell.
+	// Ports is sorted. It leaves out a port that NAT redirects, or about which the kernel does not tell.
 	Ports []PortBinds `json:"ports,omitempty"`
 }
 
-// PortBinds is the entry of Binds for one port. A Demand has only Port and Open.
+// PortBinds is the entry of Binds for one port.
 type PortBinds struct {
 	Port uint16 `json:"port"`
 	// Open has the floating IPs whose clients get a connection at this port.
 	Open AddressSet `json:"open,omitzero"`
-	// Initial has those of Open that have had a bind of their own ever since the daemon began to watch the port. The
-	// others have only a wildcard bind, or have got theirs in a deployment that may not have reached all balancers.
-	Initial AddressSet `json:"initial,omitzero"`
+	// Bound has those of Open that have a bind of their own, and not only a wildcard.
+	Bound AddressSet `json:"bound,omitzero"`
 	// JustClosed says that Open has lost an address less than BrokenAfter ago.
 	JustClosed bool `json:"just_closed,omitempty"`
 }
 
-// FindPort returns the entry for a port, and whether there is one.
-func (b Binds) FindPort(port uint16) (PortBinds, bool) {
-	i := slices.IndexFunc(b.Ports, func(entry PortBinds) bool { return entry.Port == port })
-	if i < 0 {
-		return PortBinds{Port: port}, false
-	}
-	return b.Ports[i], true
+// ExpectedBinds says at which floating IPs the clients' ports have to be open on all balancers.
+type ExpectedBinds struct {
+	// Checksum and IsDirect are as in Binds.
+	Checksum uint32 `json:"checksum,omitempty"`
+	IsDirect bool   `json:"direct,omitempty"`
+	// Ports is sorted.
+	Ports []ExpectedPort `json:"ports,omitempty"`
 }
 
-// IsLacking reports whether a balancer is known to lack one of the binds that b, the Binds of a Demand, has for the
-// port. service is the balancer's report, and may be nil.
-func (b Binds) IsLacking(service *Service, port uint16) bool {
+// ExpectedPort is the entry of ExpectedBinds for one port.
+type ExpectedPort struct {
+	Port uint16     `json:"port"`
+	At   AddressSet `json:"at"`
+	// Members has the sorted IDs of the balancers whose binds for this port have been seen.
+	Members []string `json:"members,omitempty"`
+}
+
+// FindPort returns the entry for a port. Without one, the port is expected nowhere.
+func (b ExpectedBinds) FindPort(port uint16) ExpectedPort {
+	i := slices.IndexFunc(b.Ports, func(entry ExpectedPort) bool { return entry.Port == port })
+	if i < 0 {
+		return ExpectedPort{Port: port}
+	}
+	return b.Ports[i]
+}
+
+// IsLacking reports whether a balancer is known to lack one of the binds of a port. service is the balancer's report,
+// and may be nil.
+func (b ExpectedBinds) IsLacking(service *Service, port uint16) bool {
 	if service == nil || service.Binds.Checksum != b.Checksum {
 		return false
 	}
-	wanted, _ := b.FindPort(port)
-	own, isKnown := service.Binds.FindPort(port)
-	return isKnown && !wanted.Open.Without(own.Open).IsZero()
+	return slices.ContainsFunc(service.Binds.Ports, func(own PortBinds) bool {
+		return own.Port == port && !b.FindPort(port).At.Without(own.Open).IsZero()
+	})
 }

@@ -29,7 +29,7 @@ type Demand struct {
 	Failed []FailedMember `json:"failed,omitempty"`
 	// Binds says at which floating IPs each port has to be open. A balancer that starts without a bind could not know
 	// that it has ever had it.
-	Binds Binds `json:"binds,omitzero"`
+	Binds ExpectedBinds `json:"binds,omitzero"`
 	// At is when the leader made this list, by that leader's clock.
 	At time.Time `json:"at,omitzero"`
 	Receipt

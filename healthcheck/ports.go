@@ -71,20 +71,21 @@ func probePorts(ctx context.Context, site Site, listeners []netip.AddrPort) map[
 	}
 	ctx, cancel := context.WithTimeout(ctx, portTimeout)
 	defer cancel()
-	findListeners := func([]netip.Addr, uint16) []netip.Addr { return nil }
+	findListeners := func([]netip.Addr, []uint16) map[uint16][]netip.Addr { return nil }
 	if sockets, err := network.OpenSockets(); err == nil { // the systemd unit may forbid netlink
 		defer sockets.Close()
-		findListeners = func(ips []netip.Addr, port uint16) []netip.Addr {
-			found, _ := sockets.FindListeners(ips, port) // After an error, a connection decides.
+		findListeners = func(ips []netip.Addr, ports []uint16) map[uint16][]netip.Addr {
+			found, _ := sockets.FindListeners(ips, ports) // After an error, a connection decides.
 			return found
 		}
 	}
+	atFloatingIPs := findListeners(site.Arrivals.LocalAddrs, site.Ports)
 	probes := map[uint16]portProbe{}
 	for _, port := range site.Ports {
-		probe := newPortProbe(findListeners(site.Arrivals.LocalAddrs, port))
+		probe := newPortProbe(atFloatingIPs[port])
 		if probe.open.IsZero() {
 			listens := func(ips ...netip.Addr) bool {
-				return slices.ContainsFunc(findListeners(ips, port), netip.Addr.IsValid)
+				return slices.ContainsFunc(findListeners(ips, []uint16{port})[port], netip.Addr.IsValid)
 			}
 			probe.state = probeOtherAddresses(ctx, netip.AddrPortFrom(site.Host, port), listeners, listens)
 		}
@@ -139,7 +140,7 @@ func probeOtherAddresses(
 type portHistory map[uint16]portRecord
 
 type portRecord struct {
-	// isWatched is false for a port that buoy cannot see, and for one that has been open only where no clients arrive.
+	// isWatched is false for a port that buoy cannot see, and for one that is open only where no clients arrive.
 	// isInternal is set in the second case.
 	isWatched, isInternal bool
 	// wasOpen says that the port has counted as open, and wasAtFloatingIP that a socket has listened at a floating IP.
@@ -147,9 +148,9 @@ type portRecord struct {
 	closedSince              time.Time // zero while the port is open
 
 	// These fields are for fsm.PortBinds. lostBindAt is when open has last lost an address.
-	hasBinds      bool
-	open, initial fsm.AddressSet
-	lostBindAt    time.Time
+	hasBinds    bool
+	open, bound fsm.AddressSet
+	lostBindAt  time.Time
 }
 
 // withProbes returns the history after these probes. isDirect is the result of Site.isDirect.
@@ -175,22 +176,19 @@ func (r *portRecord) noteState(state portState, isDirect bool, now time.Time) {
 		r.closedSince = fsm.Earliest(r.closedSince, now)
 	case state == portOpenElsewhere:
 		r.isWatched, r.isInternal, r.closedSince = false, true, time.Time{}
-	case state == portClosed && !r.isInternal, state == portRefused && r.isWatched:
-		r.isWatched, r.closedSince = true, fsm.Earliest(r.closedSince, now)
+	case state == portClosed, state == portRefused && (r.isWatched || r.isInternal):
+		r.isWatched, r.isInternal, r.closedSince = true, false, fsm.Earliest(r.closedSince, now)
 	}
 }
 
 // noteBinds records at which floating IPs the port is open. The kernel does not know that about a redirected port.
 func (r *portRecord) noteBinds(probe portProbe, now time.Time) {
-	if !r.hasBinds {
-		r.initial = probe.bound
-	}
 	if !r.open.Without(probe.open).IsZero() {
 		r.lostBindAt = now
 	}
 	mayBeRedirected := probe.state == portRedirected || (!r.isWatched && !r.isInternal)
 	r.hasBinds = probe.hasBinds && !mayBeRedirected
-	r.open, r.initial = probe.open, r.initial.Intersect(probe.bound)
+	r.open, r.bound = probe.open, probe.bound
 }
 
 // toBackends returns the ports as backends. HAProxy cannot count requests at a closed port, so clients are assumed to need
@@ -219,7 +217,7 @@ func (h portHistory) toBinds(now time.Time) (binds []fsm.PortBinds) {
 	for _, port := range slices.Sorted(maps.Keys(h)) {
 		if record := h[port]; record.hasBinds {
 			binds = append(binds, fsm.PortBinds{
-				Port: port, Open: record.open, Initial: record.initial,
+				Port: port, Open: record.open, Bound: record.bound,
 				JustClosed: now.Sub(record.lostBindAt) < fsm.BrokenAfter,
 			})
 		}

@@ -22,7 +22,7 @@ func TestPortCountsOnlyWhereClientsArrive(t *testing.T) {
 		steps       []portStep
 	}{
 		"a socket elsewhere hides no lost bind": {steps: []portStep{{portOpen, works}, {portOpenElsewhere, broken}, {portOpen, works}}},
-		"a stats page may come and go":          {steps: []portStep{{portOpenElsewhere, ""}, {portClosed, ""}, {portOpen, works}}},
+		"a stats page is listed only if closed": {steps: []portStep{{portOpenElsewhere, ""}, {portClosed, broken}, {portOpenElsewhere, ""}}},
 		"a port that was never open":            {steps: []portStep{{portClosed, broken}, {portOpen, works}}},
 		"a redirected port":                     {steps: []portStep{{portRefused, ""}, {portRedirected, works}, {portRefused, broken}}},
 		"a probe without an answer":             {steps: []portStep{{portOpen, works}, {portInconclusive, works}}},
@@ -66,14 +66,15 @@ func TestBindsFollowTheSockets(t *testing.T) {
 	want := func(what string, want fsm.PortBinds) {
 		t.Helper()
 		history, want.Port = history.withProbes(probePorts(t.Context(), site, nil), site.isDirect(), now), port
+		want.Bound = want.Open
 		if got := history.toBinds(now); len(got) != 1 || got[0] != want {
 			t.Errorf("%s: %+v, want %+v", what, got, want)
 		}
 	}
 	atFirst := listen(first)
-	want("at the start", fsm.PortBinds{Open: fsm.AddressSet{1}, Initial: fsm.AddressSet{1}})
+	want("at the start", fsm.PortBinds{Open: fsm.AddressSet{1}})
 	atSecond := listen(second)
-	want("a further bind", fsm.PortBinds{Open: fsm.AddressSet{3}, Initial: fsm.AddressSet{1}})
+	want("a further bind", fsm.PortBinds{Open: fsm.AddressSet{3}})
 	atFirst.Close()
 	want("a lost bind", fsm.PortBinds{Open: fsm.AddressSet{2}, JustClosed: true})
 	now = now.Add(fsm.BrokenAfter)

@@ -39,4 +39,7 @@ func (*fakeKernel) Queue(netip.AddrPort) (waiting int, listening bool, err error
 	return 0, true, nil
 }
 
-func (*fakeKernel) FindListeners(ips []netip.Addr, _ uint16) ([]netip.Addr, error) { return ips, nil }
+// FindListeners finds no closed port.
+func (*fakeKernel) FindListeners([]netip.Addr, []uint16) (map[uint16][]netip.Addr, error) {
+	return map[uint16][]netip.Addr{}, nil
+}

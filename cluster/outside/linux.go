@@ -54,9 +54,9 @@ func (l *Linux) Queue(address netip.AddrPort) (waiting int, listening bool, err 
 	return l.sockets.Queue(address)
 }
 
-// FindListeners returns where the sockets listen that get the connections to a port at each of these addresses.
-func (l *Linux) FindListeners(ips []netip.Addr, port uint16) ([]netip.Addr, error) {
-	return l.sockets.FindListeners(ips, port)
+// FindListeners returns where the sockets listen that get the connections to the ports at each of these addresses.
+func (l *Linux) FindListeners(ips []netip.Addr, ports []uint16) (map[uint16][]netip.Addr, error) {
+	return l.sockets.FindListeners(ips, ports)
 }
 
 // HalfOpen sends a SYN to each address without completing the handshake, and returns one error per address: nil if the SYN was

@@ -16,9 +16,9 @@ type Network interface {
 	// Queue returns how many connections wait to be accepted at an address and port of this machine, and whether any program
 	// listens there.
 	Queue(address netip.AddrPort) (waiting int, listening bool, err error)
-	// FindListeners returns where the sockets listen that get the connections to a port at each of these addresses,
+	// FindListeners returns where the sockets listen that get the connections to the ports at each of these addresses,
 	// like [network.Sockets.FindListeners].
-	FindListeners(ips []netip.Addr, port uint16) ([]netip.Addr, error)
+	FindListeners(ips []netip.Addr, ports []uint16) (map[uint16][]netip.Addr, error)
 	// HalfOpen sends a SYN to all addresses at once, without completing the handshakes. It returns one error per address: nil if
 	// the SYN was accepted, and an error that wraps syscall.ECONNREFUSED if it was refused.
 	HalfOpen(ctx context.Context, addresses []netip.AddrPort) []error

@@ -43,9 +43,10 @@ func (w *Watcher) findClosedEndpoints(public []netip.Addr) (closed []netip.AddrP
 			ips, localAddrs = append(ips, ip), append(localAddrs, localAddr)
 		}
 	}
-	for _, port := range w.listProbedPorts() {
-		listeners, _ := w.network.FindListeners(localAddrs, port) // After an error, the list is empty.
-		for i, listener := range listeners {
+	ports := w.listProbedPorts()
+	listeners, _ := w.network.FindListeners(localAddrs, ports) // After an error, the lists are empty.
+	for _, port := range ports {
+		for i, listener := range listeners[port] {
 			if !listener.IsValid() {
 				closed = append(closed, netip.AddrPortFrom(ips[i], port))
 			}

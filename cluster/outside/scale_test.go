@@ -15,9 +15,9 @@ type noListenerKernel struct {
 	asked int
 }
 
-func (k *noListenerKernel) FindListeners(ips []netip.Addr, _ uint16) ([]netip.Addr, error) {
+func (k *noListenerKernel) FindListeners(ips []netip.Addr, ports []uint16) (map[uint16][]netip.Addr, error) {
 	k.asked++
-	return make([]netip.Addr, len(ips)), nil
+	return map[uint16][]netip.Addr{ports[0]: make([]netip.Addr, len(ips))}, nil
 }
 
 // TestClosedPortsOfManyAddresses checks that one question to the kernel finds a closed port at all floating IPs.

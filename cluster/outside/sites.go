@@ -75,15 +75,15 @@ func (c *Comparer) chooseLocalEndpoint(ip netip.Addr, port uint16) netip.AddrPor
 	return private
 }
 
-// findListeners is [network.Sockets.FindListeners]. It returns nothing if the kernel cannot be queried.
+// findListeners is [network.Sockets.FindListeners] for one port. It returns nothing if the kernel cannot be queried.
 func findListeners(ips []netip.Addr, port uint16) []netip.Addr {
 	sockets, err := network.OpenSockets()
 	if err != nil {
 		return nil
 	}
 	defer sockets.Close()
-	listeners, _ := sockets.FindListeners(ips, port)
-	return listeners
+	listeners, _ := sockets.FindListeners(ips, []uint16{port})
+	return listeners[port]
 }
 
 // askLocalBalancer sends the local balancer a request for each host name in sites, at each of the ports that speaks HTTP, all in

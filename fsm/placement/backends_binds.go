@@ -3,6 +3,7 @@ package placement
 import (
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -27,21 +28,23 @@ func (v *View) compareBinds() {
 		ips[i] = addr.IP
 	}
 	ips, checksum := fsm.SortAddresses(ips)
-	v.expectedBinds = fsm.Binds{Checksum: checksum, IsDirect: true}
+	v.expectedBinds = fsm.ExpectedBinds{Checksum: checksum, IsDirect: true}
 	byPort := v.collectBinds(checksum)
 	for _, port := range slices.Sorted(maps.Keys(byPort)) {
-		var logged fsm.PortBinds
+		logged := fsm.ExpectedPort{Port: port}
 		if v.Demand.Binds.Checksum == checksum {
-			logged, _ = v.Demand.Binds.FindPort(port)
+			logged = v.Demand.Binds.FindPort(port)
 		}
-		expected, available := chooseExpectedBinds(logged.Open, byPort[port])
-		if expected.IsZero() {
+		members := byPort[port]
+		available := uniteBinds(members, memberBinds.mayServe)
+		expected := v.chooseExpectedBinds(logged, members, available)
+		if expected.At.IsZero() {
 			continue
 		}
-		v.expectedBinds.Ports = append(v.expectedBinds.Ports, fsm.PortBinds{Port: port, Open: expected})
-		for _, own := range byPort[port] {
-			if lacking := expected.Intersect(available).Without(own.Open); !lacking.IsZero() {
-				v.Members[own.member].markPortClosed(own.PortBinds, findFirstAddress(lacking, ips))
+		v.expectedBinds.Ports = append(v.expectedBinds.Ports, expected)
+		for _, own := range members {
+			if lacking := expected.At.Intersect(available).Without(own.Open); !lacking.IsZero() {
+				own.member.markPortClosed(own.PortBinds, findFirstAddress(lacking, ips))
 			}
 		}
 	}
@@ -50,8 +53,23 @@ func (v *View) compareBinds() {
 // memberBinds is what one member has reported about one port.
 type memberBinds struct {
 	fsm.PortBinds
-	member    int  // the index in View.Members
-	isRunning bool // the member answers, and its HAProxy runs
+	member *Candidate // an element of View.Members
+}
+
+// isRunning reports whether the member answers, and its HAProxy runs.
+func (b memberBinds) isRunning() bool { return b.member.Reachable && !b.member.Report.Service.Dead }
+
+// mayServe reports whether the member runs and is in service. An operator may try anything on a drained one.
+func (b memberBinds) mayServe() bool { return b.isRunning() && !b.member.Drained }
+
+// uniteBinds returns the floating IPs at which the port is open on any of the members that match.
+func uniteBinds(members []memberBinds, match func(memberBinds) bool) (open fsm.AddressSet) {
+	for _, binds := range members {
+		if match(binds) {
+			open = open.Union(binds.Open)
+		}
+	}
+	return open
 }
 
 // collectBinds returns the members' binds by port. It leaves out a member that has other floating IPs, as it has while
@@ -64,43 +82,62 @@ func (v *View) collectBinds(checksum uint32) map[uint16][]memberBinds {
 			continue
 		}
 		for _, binds := range service.Binds.Ports {
-			byPort[binds.Port] = append(byPort[binds.Port], memberBinds{binds, i, candidate.Reachable && !service.Dead})
+			byPort[binds.Port] = append(byPort[binds.Port], memberBinds{binds, &v.Members[i]})
 		}
 	}
 	return byPort
 }
 
-// chooseExpectedBinds returns the floating IPs at which a port has to be open, and those at which some running balancer
-// has it. logged is the previous value of expected.
+// chooseExpectedBinds returns the next value of logged, which says where a port has to be open. available has the
+// floating IPs at which a balancer in service has that port.
 //
-// A new bind is expected once all running balancers have it, so that a deployment may reach the standbys first. It is
-// expected at once if a balancer has started with it and lacks no other, or if it is the port's first one. A bind is
-// retired when no balancer has it any more.
-func chooseExpectedBinds(logged fsm.AddressSet, members []memberBinds) (expected, available fsm.AddressSet) {
-	var reported fsm.AddressSet
-	for _, member := range members {
-		reported = reported.Union(member.Open)
-		if member.isRunning {
-			available = available.Union(member.Open)
-		}
-	}
+// A new bind is expected once all balancers in service have it, so that a deployment may reach the standbys first. It
+// is expected at once if it is the port's only one, or if a new balancer brings it along and lacks no other.
+func (v *View) chooseExpectedBinds(logged fsm.ExpectedPort, members []memberBinds, available fsm.AddressSet) fsm.ExpectedPort {
 	common := available
-	for _, member := range members {
-		if member.isRunning {
-			common = common.Intersect(member.Open)
+	for _, binds := range members {
+		if binds.mayServe() {
+			common = common.Intersect(binds.Open)
 		}
 	}
-	known := logged.Intersect(reported).Union(common)
+	known := v.dropRetiredBinds(logged.At, members).Union(common)
 	if known.Intersect(available).IsZero() {
-		return known.Union(available), available
+		known = known.Union(available)
 	}
-	expected = known
-	for _, member := range members {
-		if member.isRunning && known.Intersect(available).Without(member.Open).IsZero() {
-			expected = expected.Union(member.Initial)
+	next := fsm.ExpectedPort{Port: logged.Port, At: known}
+	for _, candidate := range v.Members {
+		if slices.Contains(logged.Members, candidate.Member.ID) {
+			next.Members = append(next.Members, candidate.Member.ID)
 		}
 	}
-	return expected, available
+	for _, binds := range members {
+		if id := binds.member.Member.ID; binds.mayServe() && !slices.Contains(logged.Members, id) {
+			next.Members = append(next.Members, id)
+			if known.Intersect(available).Without(binds.Open).IsZero() {
+				next.At = next.At.Union(binds.Bound)
+			}
+		}
+	}
+	slices.Sort(next.Members)
+	return next
+}
+
+// dropRetiredBinds returns expected without the binds that no running balancer has. While a balancer is away, only a
+// deployment retires them: that balancer may be the last one that has a bind which the others have lost.
+func (v *View) dropRetiredBinds(expected fsm.AddressSet, members []memberBinds) fsm.AddressSet {
+	away := 0
+	for _, candidate := range v.Members {
+		away += boolToInt(candidate.Member.Role != fsm.RoleWitness)
+	}
+	isDeploying := false
+	for _, binds := range members {
+		away -= boolToInt(binds.isRunning())
+		isDeploying = isDeploying || (binds.isRunning() && binds.JustClosed)
+	}
+	if away > 0 && !isDeploying {
+		return expected
+	}
+	return expected.Intersect(uniteBinds(members, memberBinds.isRunning))
 }
 
 // findFirstAddress returns the first address of a set. sorted is the result of fsm.SortAddresses.
@@ -140,6 +177,5 @@ func (c *Candidate) markPortClosed(own fsm.PortBinds, closedAt netip.Addr) {
 // Raft log.
 func (p *placer) withExpectedBinds(demand fsm.Demand) (next fsm.Demand, changed bool) {
 	demand.Binds = p.expectedBinds
-	logged := p.Demand.Binds
-	return demand, demand.Binds.Checksum != logged.Checksum || !slices.Equal(demand.Binds.Ports, logged.Ports)
+	return demand, !reflect.DeepEqual(demand.Binds, p.Demand.Binds)
 }

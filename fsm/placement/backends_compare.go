@@ -132,6 +132,10 @@ func (p *placer) computeComparison(holder, standby *fsm.Service) serviceComparis
 	var result serviceComparison
 	for _, backend := range p.backendsInUse(holder) {
 		atStandby, listed := standby.FindBackend(backend.Name)
+		if backend.IsPartlyOpen() || atStandby.IsPartlyOpen() {
+			// Nobody knows whether clients use the missing bind, so any backend whose requests fail outweighs it.
+			backend.Size = 0
+		}
 		served := backend.State == fsm.BackendWorks || backend.State == fsm.BackendUnknown || answersFromBackup(backend)
 		if served && !backend.Port {
 			result.servedSize += backend.Size

@@ -177,7 +177,7 @@ type View struct {
 	Memory Memory
 
 	// expectedBinds is the next value of Demand.Binds. Decide fills it in.
-	expectedBinds fsm.Binds
+	expectedBinds fsm.ExpectedBinds
 	// certificatesDiffer is true if some member's TLS certificate is in a worse state than that of an eligible member.
 	// Decide fills it in.
 	certificatesDiffer bool

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -11,72 +12,83 @@ import (
 // maxLookups is the number of addresses above which one listing of the sockets costs less than a lookup for each.
 const maxLookups = 8
 
-// FindListeners returns, for each of ips, the address of the socket that gets the connections to this port: the same
-// address, an unspecified address for a wildcard bind, or the zero Addr if clients are refused there. The machine need
-// not have the addresses. The cost hardly grows with their number.
-func (s *Sockets) FindListeners(ips []netip.Addr, port uint16) ([]netip.Addr, error) {
-	found := make([]netip.Addr, len(ips))
-	var wildcard4, wildcard6 netip.Addr
-	lookups := 0
-	for i, ip := range ips {
-		wildcard := &wildcard6
-		if ip.Is4() {
-			wildcard = &wildcard4
+// FindListeners returns a list for each port. It has, for each of ips, the address of the socket that gets the
+// connections there: the same address, an unspecified address for a wildcard bind, or the zero Addr if clients are
+// refused. The machine need not have the addresses. A call lists the machine's sockets at most once.
+func (s *Sockets) FindListeners(ips []netip.Addr, ports []uint16) (map[uint16][]netip.Addr, error) {
+	found := map[uint16][]netip.Addr{}
+	for i, port := range ports {
+		listeners, isComplete, err := s.lookUpListeners(ips, port)
+		if err == nil && !isComplete {
+			err = s.matchListeners(found, ips, ports[i:])
 		}
-		if wildcard.IsValid() {
-			found[i] = *wildcard
-			continue
-		}
-		socket, err := s.findSocket(netip.AddrPortFrom(ip, port), 0) // No connection comes from port 0.
-		lookups++
-		if errors.Is(err, unix.ENOENT) || lookups > maxLookups {
-			return s.matchListeners(ips, port)
-		}
-		if err != nil {
+		switch {
+		case err != nil:
 			return nil, fmt.Errorf("ask the kernel about port %d: %w", port, err)
+		case !isComplete:
+			return found, nil
 		}
-		found[i] = ip
-		if socket.ID.Local == [16]byte{} {
-			*wildcard = unspecifiedLike(ip)
-			found[i] = *wildcard
-		}
+		found[port] = listeners
 	}
 	return found, nil
 }
 
-// matchListeners is FindListeners with a listing of the sockets, which also shows those that are bound to a device.
-func (s *Sockets) matchListeners(ips []netip.Addr, port uint16) ([]netip.Addr, error) {
-	devices := map[netip.Addr]map[int]bool{} // by where the sockets listen; device 0 stands for all devices
-	add := func(ip netip.Addr, device int) {
-		if devices[ip] == nil {
-			devices[ip] = map[int]bool{}
+// lookUpListeners is FindListeners for one port, without a listing. It gives up if a lookup finds no socket, because one
+// may be bound to a device, and if there are too many addresses.
+func (s *Sockets) lookUpListeners(ips []netip.Addr, port uint16) (found []netip.Addr, isComplete bool, err error) {
+	var wildcards []netip.Addr // at most one for each family
+	for _, ip := range ips {
+		if wildcard := unspecifiedLike(ip); slices.Contains(wildcards, wildcard) {
+			found = append(found, wildcard)
+			continue
 		}
-		devices[ip][device] = true
+		socket, err := s.findSocket(netip.AddrPortFrom(ip, port), 0) // No connection comes from port 0.
+		switch {
+		case errors.Is(err, unix.ENOENT):
+			return nil, false, nil
+		case err != nil:
+			return nil, false, err
+		case socket.ID.Local == [16]byte{}:
+			found, wildcards = append(found, unspecifiedLike(ip)), append(wildcards, unspecifiedLike(ip))
+		case len(ips) > maxLookups:
+			return nil, false, nil
+		default:
+			found = append(found, ip)
+		}
 	}
-	err := s.listListeners(port, func(l listener) {
-		if l.at.Port() != port {
+	return found, true, nil
+}
+
+// matchListeners adds the result of FindListeners for these ports to found. It lists the sockets once.
+func (s *Sockets) matchListeners(found map[uint16][]netip.Addr, ips []netip.Addr, ports []uint16) error {
+	devices := map[netip.AddrPort][]int{} // by where the sockets listen; device 0 stands for all devices
+	add := func(ip netip.Addr, l listener) {
+		if at := netip.AddrPortFrom(ip, l.at.Port()); !slices.Contains(devices[at], l.device) {
+			devices[at] = append(devices[at], l.device)
+		}
+	}
+	err := s.listListeners(0, func(l listener) {
+		if !slices.Contains(ports, l.at.Port()) {
 			return
 		}
-		add(l.at.Addr().Unmap(), l.device)
+		add(l.at.Addr().Unmap(), l)
 		if l.dualStack {
-			add(netip.IPv4Unspecified(), l.device)
+			add(netip.IPv4Unspecified(), l)
 		}
 	})
-	if err != nil {
-		return nil, fmt.Errorf("ask the kernel about port %d: %w", port, err)
-	}
-	found := make([]netip.Addr, len(ips))
 	var owners addressOwners
-	for i, ip := range ips {
-		for _, at := range []netip.Addr{unspecifiedLike(ip), ip} {
-			for device := range devices[at] {
-				if device == 0 || owners.canArriveAt(device, ip) {
-					found[i] = at
+	for _, port := range ports {
+		found[port] = make([]netip.Addr, len(ips))
+		for i, ip := range ips {
+			getsClients := func(device int) bool { return device == 0 || owners.canArriveAt(device, ip) }
+			for _, at := range [...]netip.Addr{unspecifiedLike(ip), ip} {
+				if slices.ContainsFunc(devices[netip.AddrPortFrom(at, port)], getsClients) {
+					found[port][i] = at
 				}
 			}
 		}
 	}
-	return found, nil
+	return err
 }
 
 // unspecifiedLike returns the unspecified address of the family of ip.

@@ -20,7 +20,7 @@ func listenAt(t *testing.T, ip netip.Addr, port uint16) uint16 {
 
 // TestFindListeners asks about few addresses and about many, for which the kernel is asked in different ways.
 func TestFindListeners(t *testing.T) {
-	s := openSockets(t)
+	s, other := openSockets(t), listenAt(t, netip.IPv4Unspecified(), 0)
 	for _, count := range []byte{1, 2, 2 * maxLookups} {
 		var ips, wildcards []netip.Addr
 		for i := range count {
@@ -28,7 +28,7 @@ func TestFindListeners(t *testing.T) {
 		}
 		want := func(what string, ips []netip.Addr, port uint16, want []netip.Addr) {
 			t.Helper()
-			if got, err := s.FindListeners(ips, port); err != nil || !slices.Equal(got, want) {
+			if got, err := s.FindListeners(ips, []uint16{other, port}); err != nil || !slices.Equal(got[port], want) {
 				t.Errorf("%d addresses, %s: %v, %v; want %v", count, what, got, err, want)
 			}
 		}

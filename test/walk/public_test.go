@@ -236,11 +236,15 @@ func (n publicNetwork) Queue(netip.AddrPort) (waiting int, listening bool, err e
 	return waiting, listening, nil
 }
 
-func (n publicNetwork) FindListeners(ips []netip.Addr, _ uint16) ([]netip.Addr, error) {
-	if _, listening, _ := n.Queue(netip.AddrPort{}); listening {
-		return ips, nil
+func (n publicNetwork) FindListeners(ips []netip.Addr, ports []uint16) (map[uint16][]netip.Addr, error) {
+	if _, listening, _ := n.Queue(netip.AddrPort{}); !listening {
+		ips = make([]netip.Addr, len(ips))
 	}
-	return make([]netip.Addr, len(ips)), nil
+	found := map[uint16][]netip.Addr{}
+	for _, port := range ports {
+		found[port] = ips
+	}
+	return found, nil
 }
 
 func (n publicNetwork) HalfOpen(ctx context.Context, addresses []netip.AddrPort) []error {

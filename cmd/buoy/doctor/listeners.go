@@ -99,8 +99,9 @@ func (d *doctor) findBoundPorts(ctx context.Context) (bound []uint16) {
 	}
 	defer sockets.Close()
 	isBound := func(listener netip.Addr) bool { return listener.IsValid() && !listener.IsUnspecified() }
+	listeners, _ := sockets.FindListeners(localAddrs, d.Config.Ports) // After an error, each port is tested everywhere.
 	for _, port := range d.Config.Ports {
-		if listeners, _ := sockets.FindListeners(localAddrs, port); slices.ContainsFunc(listeners, isBound) {
+		if slices.ContainsFunc(listeners[port], isBound) {
 			bound = append(bound, port)
 		}
 	}
