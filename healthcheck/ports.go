@@ -24,8 +24,8 @@ type Arrivals struct {
 	// result of that function.
 	LocalAddrs []netip.Addr
 	Checksum   uint32
-	// AreCertain says that clients arrive at LocalAddrs even if the machine lacks these addresses now, as a standby does
-	// with layer2. Otherwise a machine that lacks them may get its clients through NAT, at any address.
+	// AreCertain says that clients arrive at LocalAddrs even if the machine lacks these addresses now, as a standby
+	// does with layer2. Otherwise a machine that lacks them may get its clients through NAT, at any address.
 	AreCertain bool
 }
 

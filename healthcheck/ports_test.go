@@ -46,7 +46,8 @@ func TestPortCountsOnlyWhereClientsArrive(t *testing.T) {
 	}
 }
 
-// TestBindsFollowTheSockets opens and closes one port at two floating IPs, beside a database at the member's own address.
+// TestBindsFollowTheSockets opens and closes one port at two floating IPs, beside a database at the member's own
+// address.
 func TestBindsFollowTheSockets(t *testing.T) {
 	first, second, own := netip.MustParseAddr("127.0.6.1"), netip.MustParseAddr("127.0.6.2"), netip.MustParseAddr("127.0.6.9")
 	var port uint16

@@ -93,7 +93,9 @@ func (v *View) collectBinds(checksum uint32) map[uint16][]memberBinds {
 //
 // A new bind is expected once all balancers in service have it, so that a deployment may reach the standbys first. It
 // is expected at once if it is the port's only one, or if a new balancer brings it along and lacks no other.
-func (v *View) chooseExpectedBinds(logged fsm.ExpectedPort, members []memberBinds, available fsm.AddressSet) fsm.ExpectedPort {
+func (v *View) chooseExpectedBinds(
+	logged fsm.ExpectedPort, members []memberBinds, available fsm.AddressSet,
+) fsm.ExpectedPort {
 	common := available
 	for _, binds := range members {
 		if binds.mayServe() {

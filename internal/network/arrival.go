@@ -33,8 +33,8 @@ func (s *Sockets) FindListeners(ips []netip.Addr, ports []uint16) (map[uint16][]
 	return found, nil
 }
 
-// lookUpListeners is FindListeners for one port, without a listing. It gives up if a lookup finds no socket, because one
-// may be bound to a device, and if there are too many addresses.
+// lookUpListeners is FindListeners for one port, without a listing. It gives up if a lookup finds no socket, because
+// one may be bound to a device, and if there are too many addresses.
 func (s *Sockets) lookUpListeners(ips []netip.Addr, port uint16) (found []netip.Addr, isComplete bool, err error) {
 	var wildcards []netip.Addr // at most one for each family
 	for _, ip := range ips {

@@ -53,8 +53,8 @@ func formatService(name, mode, bind, server string) string {
 	return fmt.Sprintf("\nlisten %s\n\tmode %s\n\tbind %s transparent\n\tserver one %s check\n", name, mode, bind, server)
 }
 
-// prepareBoundSite boots the machines, and starts keepalived beside a HAProxy with these sections. Each balancer also runs
-// a database at port 3306 of its own address.
+// prepareBoundSite boots the machines, and starts keepalived beside a HAProxy with these sections. Each balancer also
+// runs a database at port 3306 of its own address.
 func prepareBoundSite(t *testing.T, sections string, services ...string) *boundSite {
 	t.Helper()
 	root := requireImage(t)
@@ -205,8 +205,8 @@ func TestMigrationOfServicesWithTheirOwnAddresses(t *testing.T) {
 	s.awaitOnlyHolder(s.lb1)
 }
 
-// TestMigrationWithABalancerThatHadNoKeepalived has a site at each balancer's own public address, which setup would copy to
-// any other floating IP than keepalived's.
+// TestMigrationWithABalancerThatHadNoKeepalived has a site at each balancer's own public address, which setup would
+// copy to any other floating IP than keepalived's.
 func TestMigrationWithABalancerThatHadNoKeepalived(t *testing.T) {
 	sections := siteSection + formatService("admin", "http", "198.51.100.7:8404", remoteServer+":8002")
 	s := prepareBoundSite(t, sections, siteIP+":80")
@@ -259,7 +259,8 @@ func TestMigrationOfBalancersThatAreServers(t *testing.T) {
 	s.playLostBind(databaseIP + ":3306")
 }
 
-// TestHistoryServerOnADroplet runs setup and the bridge where each balancer also runs a database, which is stopped on lb2.
+// TestHistoryServerOnADroplet runs setup and the bridge where each balancer also runs a database, which is stopped on
+// lb2.
 func TestHistoryServerOnADroplet(t *testing.T) {
 	s, cloud := onDigitalOcean(t, time.Second)
 	lb1, lb2 := s.machines[0], s.machines[1]

@@ -93,7 +93,8 @@ func (d *doctor) probeRelays(ctx context.Context, others []view.Member) []Findin
 func (d *doctor) probeRelay(ctx context.Context, m view.Member, port uint16) Finding {
 	const check = "bridge"
 	if slices.Contains(m.UnbridgedPorts, port) {
-		const format = "clients of port %d cannot be relayed to %s, whose HAProxy cannot have that port at its private address"
+		const format = "clients of port %d cannot be relayed to %s, " +
+			"whose HAProxy cannot have that port at its private address"
 		return newSkipped(check, fmt.Sprintf(format, port, m.ID))
 	}
 	at := netip.AddrPortFrom(privateAddress(m), port)

@@ -78,8 +78,8 @@ func (d *doctor) examineSitePorts(findsPorts bool) []Finding {
 	return []Finding{f}
 }
 
-// findBoundPorts returns the clients' ports that have a bind of their own at some floating IP. The service at such a port
-// is not meant for the other floating IPs.
+// findBoundPorts returns the clients' ports that have a bind of their own at some floating IP. The service at such a
+// port is not meant for the other floating IPs.
 func (d *doctor) findBoundPorts(ctx context.Context) (bound []uint16) {
 	provider, err := d.provider()
 	if err != nil {
@@ -154,7 +154,8 @@ func (d *doctor) examineFrontends(ctx context.Context, ip, local netip.Addr, bou
 		}
 	}
 	if len(found) == 0 && len(bound) > 0 {
-		return []Finding{newSkipped(check, fmt.Sprintf("%s listens only at other floating IPs than %s", d.describeBalancer(), ip))}
+		fact := fmt.Sprintf("%s does not listen at %s, only at other floating IPs", d.describeBalancer(), ip)
+		return []Finding{newSkipped(check, fact)}
 	}
 	return found
 }

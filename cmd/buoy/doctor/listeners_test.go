@@ -172,5 +172,5 @@ func TestArrivalOfAPortOfAnotherFloatingIP(t *testing.T) {
 	d := arrivalDoctor(t, dotest.Droplet{})
 	d.provider = func() (assigner.Provider, error) { return struct{ assigner.Provider }{}, nil }
 	d.Config.FloatingIPs = []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr(elsewhere)}
-	d.wantArrival(t, "ok HAProxy listens at 127.0.0.1:", "skipped HAProxy listens only at other floating IPs than "+elsewhere)
+	d.wantArrival(t, "ok HAProxy listens at 127.0.0.1:", "skipped HAProxy does not listen at "+elsewhere+", only at other")
 }

@@ -8,8 +8,8 @@ import (
 // This file decides which bind lines are copied to which addresses. A copy makes a service answer at a further address,
 // so the plan also records what the operator has to be told.
 
-// The addresses at which setup adds binds that only the daemon uses. Programs of this machine may already use 127.0.0.1,
-// with TLS or the PROXY protocol.
+// The addresses at which setup adds binds that only the daemon uses. Programs of this machine may already use
+// 127.0.0.1, with TLS or the PROXY protocol.
 var (
 	// SelfTestAddr has the monitor URL, whose bind is plain whatever its port is, and the sites without TLS.
 	SelfTestAddr = loopback.Next()
@@ -53,8 +53,8 @@ func (p *Plan) requireKnownAddresses(sites []bind) {
 	}
 }
 
-// addFloatingBinds makes the sites answer at the floating IPs. A site that is bound to one floating IP does not appear at
-// another.
+// addFloatingBinds makes the sites answer at the floating IPs. A site that is bound to one floating IP does not appear
+// at another.
 func (p *Plan) addFloatingBinds(sites []bind, h Host, owners *portOwners) {
 	targets := slices.DeleteFunc(h.listArrivals(), func(at arrival) bool { return !h.takesCopies(at) })
 	for _, b := range sites {
@@ -125,7 +125,8 @@ func (h Host) sortByFloatingIP(binds []bind) []bind {
 	for i, local := range h.LocalAddrs {
 		positions[local] = i - len(h.LocalAddrs)
 	}
-	return slices.SortedStableFunc(slices.Values(binds), func(a, b bind) int { return positions[a.addr] - positions[b.addr] })
+	compare := func(a, b bind) int { return positions[a.addr] - positions[b.addr] }
+	return slices.SortedStableFunc(slices.Values(binds), compare)
 }
 
 // lacksBind reports whether the port of b is known, and the file has no bind for it at ip.

@@ -65,7 +65,7 @@ func (p Plan) describeOmissions() (sentences []string) {
 		sentences = append(sentences, fmt.Sprintf(format, ports, left.at, left.owner.reason, effect))
 	}
 	if len(further) > 0 {
-		sentences = append(sentences, fmt.Sprintf("For such reasons, setup also leaves out %s.", describeBindPorts(further)))
+		sentences = append(sentences, "For similar reasons, setup also leaves out "+describeBindPorts(further)+".")
 	}
 	if len(p.unusedIPs) > 0 {
 		const format = "No site of HAProxy listens at %s. To offer one there, add a bind line for it yourself."
@@ -95,7 +95,8 @@ func (p Plan) DescribeEffects() string {
 	var public []string
 	for _, services := range subjects {
 		where := fsm.ListNames(addresses[services], len(addresses[services]))
-		public = append(public, fmt.Sprintf("HAProxy will then offer %s to everybody who can reach %s.", services, where))
+		const format = "HAProxy will then offer %s to everybody who can reach %s."
+		public = append(public, fmt.Sprintf(format, services, where))
 	}
 	return oneline.CleanLines(strings.Join(slices.Concat(public, private, p.describeOmissions()), "\n"))
 }

@@ -40,8 +40,8 @@ type serverAddress struct {
 	port       uint16
 }
 
-// findLocalServers returns the servers that use a port of binds on this machine, at a floating IP or on one of the other
-// balancers. It leaves out a server that is one of HAProxy's own frontends.
+// findLocalServers returns the servers that use a port of binds on this machine, at a floating IP or on one of the
+// other balancers. It leaves out a server that is one of HAProxy's own frontends.
 func (r *Running) findLocalServers(h Host, binds []bind, balancers []netip.Addr) []localServer {
 	own := []netip.Addr{h.Private}
 	prefixes, _ := network.Addresses() // Without them, the private address is still known.

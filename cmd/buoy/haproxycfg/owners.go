@@ -69,8 +69,8 @@ func (o *portOwners) findOwner(b bind, ip netip.Addr) portOwner {
 	return portOwner{}
 }
 
-// findPrivateObstacle returns why b cannot have the copy that it lacks at the private address. It returns the zero value
-// if nothing prevents such a copy, or if none is needed.
+// findPrivateObstacle returns why b cannot have the copy that it lacks at the private address. It returns the zero
+// value if nothing prevents such a copy, or if none is needed.
 func (o *portOwners) findPrivateObstacle(b bind) portOwner {
 	switch {
 	case !o.file.lacksBind(b, o.host.Private):
@@ -81,8 +81,8 @@ func (o *portOwners) findPrivateObstacle(b bind) portOwner {
 	return o.findOwner(b, o.host.Private)
 }
 
-// addReservations adds a comment for each port that is left to a program which only the kernel shows. These comments alone
-// are no reason to change the file.
+// addReservations adds a comment for each port that is left to a program which only the kernel shows. These comments
+// alone are no reason to change the file.
 func (p *Plan) addReservations() {
 	if len(p.Added) == 0 {
 		return
@@ -154,7 +154,8 @@ func (r *Running) findForeignSockets() []netip.AddrPort {
 func (r *Running) ListUnbridgedPorts(h Host) (ports []uint16) {
 	binds := r.parse().findClientBinds(h)
 	owners := r.newPortOwners(h, binds, nil)
-	leftOut := slices.DeleteFunc(slices.Clone(binds), func(b bind) bool { return owners.findPrivateObstacle(b) == (portOwner{}) })
+	isRelayed := func(b bind) bool { return owners.findPrivateObstacle(b) == (portOwner{}) }
+	leftOut := slices.DeleteFunc(slices.Clone(binds), isRelayed)
 	for port := range walkPorts(slices.Values(leftOut)) {
 		if ports = append(ports, port); len(ports) == MaxPortRanges {
 			break
