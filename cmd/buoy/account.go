@@ -82,8 +82,8 @@ func (a *account) loadNodeCredentials(cmd *cobra.Command, apiURL string) (string
 	c, err := config.Load(a.config)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return "", "", &usageError{cmd.CommandPath(), fmt.Errorf("no API token: set %s, or use sudo, "+
-			"because you may not read %s", strings.Join(tokenVariables, " or "), a.config)}
+		return "", "", &usageError{cmd.CommandPath(), fmt.Errorf("no API token, because you may not read %s: "+
+			"use sudo, or set %s", a.config, strings.Join(tokenVariables, " or "))}
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return "", "", err
 	case err != nil || c.Provider.Kind != probe.DigitalOcean:

@@ -21,8 +21,8 @@ func newConvertCommand() *cobra.Command {
 behaves differently, and TODO marks what you must fill in. Unsupported settings are also listed on stderr.
 
 Exit status 1: there is nothing to convert. 2: the file cannot be read or parsed.`,
-		Example: `  buoy convert /etc/keepalived/keepalived.conf > /etc/buoy/buoy.yaml
-  buoy check /etc/buoy/buoy.yaml`,
+		Example: `  buoy convert /etc/keepalived/keepalived.conf > buoy.yaml
+  buoy check buoy.yaml`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Host == "" {

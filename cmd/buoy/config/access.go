@@ -38,21 +38,25 @@ func isInGroup(gid int) bool {
 	return gid == os.Getegid() || slices.Contains(groups, gid)
 }
 
-// AdviseOnAccess returns what to do if this process may not read the configuration at path. gid is the daemon's group.
+// AdviseOnAccess returns what to do if this process may not read the configuration at path. gid is the daemon's group,
+// or only a guess. So if another group may read the file already, the advice does not take that right away.
 func AdviseOnAccess(path string, gid int) string {
-	group := strconv.Itoa(gid)
-	if g, err := user.LookupGroupId(group); err == nil {
-		group = g.Name
-	}
 	info, err := os.Stat(path)
 	if err != nil {
 		return fmt.Sprintf("let the daemon's user enter the folder %s", findClosedFolder(path))
 	}
-	isOpenToGroup := int(info.Sys().(*syscall.Stat_t).Gid) == gid && info.Mode()&0o040 != 0
-	if isOpenToGroup {
-		return "add the user to the group " + group
+	if owner := int(info.Sys().(*syscall.Stat_t).Gid); info.Mode()&0o040 != 0 && (owner == gid || owner != 0) {
+		return "add the user to the group " + formatGroup(owner)
 	}
-	return fmt.Sprintf("let the daemon's group read it: chown root:%s %s && chmod 640 %[2]s", group, path)
+	return fmt.Sprintf("let the daemon's group read it: chown root:%s %s && chmod 640 %[2]s", formatGroup(gid), path)
+}
+
+// formatGroup returns the name of a group, or its ID if it has none.
+func formatGroup(gid int) string {
+	if g, err := user.LookupGroupId(strconv.Itoa(gid)); err == nil {
+		return g.Name
+	}
+	return strconv.Itoa(gid)
 }
 
 // findClosedFolder returns the folder on the way to path that this process may not enter.

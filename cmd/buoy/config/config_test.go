@@ -371,7 +371,10 @@ func TestAdviceOnRights(t *testing.T) { // root can read everything
 		t.Fatal(err)
 	}
 	const unknownGroup = 54321
-	wants := map[int]string{os.Getegid(): "add the user to the group ", unknownGroup: "chown root:54321 "}
+	wants := map[int]string{os.Getegid(): "add the user to the group ", unknownGroup: "add the user to the group "}
+	if os.Getegid() == 0 { // No daemon reads its file through the group root.
+		wants[unknownGroup] = "chown root:54321 "
+	}
 	for gid, want := range wants {
 		if got := AdviseOnAccess(path, gid); !strings.Contains(got, want) {
 			t.Errorf("group %d: %q, want %q", gid, got, want)

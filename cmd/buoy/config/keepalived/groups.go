@@ -46,7 +46,7 @@ func (c *conversion) findGroupMistakes() []groupMistake {
 		switch {
 		case s.keyword() == "vrrp_sync_group":
 			checker.checkGroup(s)
-		case s.keyword() != "track_group" && s.keyword() != "vrrp_instance" && s.findAll("group") != nil:
+		case s.keyword() != "track_group" && s.keyword() != "vrrp_instance" && hasGroupBlock(s):
 			checker.addMistake(s, "%s is unknown, but has a group { }; write vrrp_sync_group", s.keyword())
 		}
 		for _, nested := range s.findAll("vrrp_sync_group") {
@@ -55,6 +55,11 @@ func (c *conversion) findGroupMistakes() []groupMistake {
 		}
 	}
 	return checker.mistakes
+}
+
+// hasGroupBlock reports whether the block of s has a group { }. A line such as `group nogroup` does not count.
+func hasGroupBlock(s *statement) bool {
+	return slices.ContainsFunc(s.findAll("group"), func(group *statement) bool { return group.block })
 }
 
 func (g *groupChecker) addMistake(line *statement, format string, args ...any) {

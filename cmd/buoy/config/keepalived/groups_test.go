@@ -117,3 +117,11 @@ func TestGroupThatContainsAllInstances(t *testing.T) {
 		t.Errorf("%v; want %s", err, want)
 	}
 }
+
+func TestGroupOfAScriptIsNoSyncGroup(t *testing.T) {
+	text := "vrrp_script c {\nscript /bin/true\ngroup nogroup\n}\n" + formatThreeInstances("")
+	r, err := Convert(writeConf(t, text), Options{Host: "lb1"})
+	if err != nil || strings.Contains(r.YAML, "vrrp_sync_group") {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
