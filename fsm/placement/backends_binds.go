@@ -181,3 +181,18 @@ func (p *placer) withExpectedBinds(demand fsm.Demand) (next fsm.Demand, changed 
 	demand.Binds = p.expectedBinds
 	return demand, !reflect.DeepEqual(demand.Binds, p.Demand.Binds)
 }
+
+// returnsOnlyForBinds reports whether addr has left standby because its backends failed, and would return there only for
+// binds that the holder lacks. Clients may not need those binds, and the backends may fail again as soon as they get
+// requests.
+func returnsOnlyForBinds(addr Address, standby Candidate, compared serviceComparison) bool {
+	failure := addr.LastMove.Failure
+	if addr.LastMove.From != standby.displayName() || failure == (fsm.Failure{}) || len(compared.restored) == 0 {
+		return false
+	}
+	isPort := func(name string) bool {
+		backend, _ := standby.reportedService().FindBackend(name)
+		return backend.Port
+	}
+	return totalSize(compared.restored) == 0 && !slices.ContainsFunc(failure.Names(), isPort)
+}

@@ -132,7 +132,10 @@ func (p *placer) computeComparison(holder, standby *fsm.Service) serviceComparis
 	var result serviceComparison
 	for _, backend := range p.backendsInUse(holder) {
 		atStandby, listed := standby.FindBackend(backend.Name)
-		if backend.IsPartlyOpen() || atStandby.IsPartlyOpen() {
+		if atStandby.IsPartlyOpen() && !backend.IsPartlyOpen() && failsForClients(holder, backend) {
+			// The port fails at all floating IPs on the holder, and only at some on the standby.
+			atStandby.State, atStandby.Failing = fsm.BackendWorks, false
+		} else if backend.IsPartlyOpen() || atStandby.IsPartlyOpen() {
 			// Nobody knows whether clients use the missing bind, so any backend whose requests fail outweighs it.
 			backend.Size = 0
 		}
@@ -188,7 +191,8 @@ func (c serviceComparison) withoutUselessPorts(standby *fsm.Service) serviceComp
 // HAProxy is dead, or if the standby serves a backend that is down on the holder, and the move would lose less than half as much
 // traffic on other backends as it wins back.
 func (c serviceComparison) isStandbyBetter() bool {
-	outweighsLoss := len(c.missing) == 0 || 2*totalSize(c.missing) < c.restoredSize()
+	losesOnlyBinds := totalSize(c.missing) == 0 && totalSize(c.restored) > 0
+	outweighsLoss := len(c.missing) == 0 || losesOnlyBinds || 2*totalSize(c.missing) < c.restoredSize()
 	return c.replacesDeadHAProxy || (len(c.restored) > 0 && outweighsLoss)
 }
 

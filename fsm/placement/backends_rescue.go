@@ -61,6 +61,11 @@ func (p *placer) rescueFailingBackends(addr Address, holder Candidate, target ra
 		return result.delayedBy(wait{flapDeadline(addr), why}), true
 	}
 
+	if returnsOnlyForBinds(addr, standby, compared) {
+		why := poorTargetReason(target, partialFailureHoldDown)
+		return result.delayedBy(wait{addr.LastMove.At.Add(why.Delay), why}), true
+	}
+
 	record := p.currentSymptomRecord(addr, holder, fsm.SymptomBackends)
 	if compared.replacesDeadHAProxy {
 		record.Followed = 0 // A dead HAProxy is a certain fault, so skip the hold-down from earlier moves that did not help.

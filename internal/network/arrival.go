@@ -67,10 +67,7 @@ func (s *Sockets) matchListeners(found map[uint16][]netip.Addr, ips []netip.Addr
 			devices[at] = append(devices[at], l.device)
 		}
 	}
-	err := s.listListeners(0, func(l listener) {
-		if !slices.Contains(ports, l.at.Port()) {
-			return
-		}
+	err := s.listListenersAt(ports, func(l listener) {
 		add(l.at.Addr().Unmap(), l)
 		if l.dualStack {
 			add(netip.IPv4Unspecified(), l)

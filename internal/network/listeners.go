@@ -142,10 +142,26 @@ func (s *Sockets) findListeners(match func(listener) bool) (found []netip.AddrPo
 
 // listListeners calls the function each for every socket that listens at this port, or at any port if it is 0.
 func (s *Sockets) listListeners(port uint16, each func(listener)) error {
+	if port == 0 {
+		return s.listListenersAt(nil, each)
+	}
+	return s.listListenersAt([]uint16{port}, each)
+}
+
+// listListenersAt calls the function each for every socket that listens at one of these ports, or at any port if there
+// are none.
+func (s *Sockets) listListenersAt(ports []uint16, each func(listener)) error {
+	var local []netip.AddrPort
+	for _, port := range ports {
+		local = append(local, netip.AddrPortFrom(netip.Addr{}, port))
+	}
+	var filter []byte
+	if len(local) > 0 {
+		filter = nl.NewRtAttr(diagFilter, compileFilter(local)).Serialize()
+	}
+	use := func(answer []byte) { each(parseListener(answer)) }
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		r := diagRequest{Family: family}
-		binary.BigEndian.PutUint16(r.ID.LocalPort[:], port)
-		if err := s.querySockets(r, unix.NLM_F_DUMP, func(answer []byte) { each(parseListener(answer)) }); err != nil {
+		if err := s.querySockets(diagRequest{Family: family}, filter, unix.NLM_F_DUMP, use); err != nil {
 			return err
 		}
 	}

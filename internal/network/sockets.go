@@ -75,7 +75,7 @@ func (s *Sockets) findSocket(address netip.AddrPort, remotePort uint16) (socket 
 	binary.BigEndian.PutUint16(r.ID.LocalPort[:], address.Port())
 	r.ID.Remote = r.ID.Local // The program of buoy bridge lets packets from the address itself pass.
 	binary.BigEndian.PutUint16(r.ID.RemotePort[:], remotePort)
-	err = s.querySockets(r, 0, func(answer []byte) { socket = parseAnswer(answer) })
+	err = s.querySockets(r, nil, 0, func(answer []byte) { socket = parseAnswer(answer) })
 	if err == nil && socket.State == 0 {
 		err = errors.New("it has not answered")
 	}
@@ -106,14 +106,15 @@ func (s *Sockets) Waiting(address netip.AddrPort) (int, error) {
 }
 
 // querySockets calls use with each of the kernel's answers about the listening sockets that r describes.
-func (s *Sockets) querySockets(r diagRequest, flags uint16, use func(answer []byte)) error {
+// attributes follow the request, and may be empty.
+func (s *Sockets) querySockets(r diagRequest, attributes []byte, flags uint16, use func(answer []byte)) error {
 	r.Protocol, r.States = unix.IPPROTO_TCP, 1<<unix.BPF_TCP_LISTEN
 	r.ID.Cookie = [2]uint32{^uint32(0), ^uint32(0)} // INET_DIAG_NOCOOKIE: any socket matches
 	payload, err := binary.Append(nil, binary.NativeEndian, r)
 	if err != nil {
 		return err
 	}
-	return s.sendRequest(unix.SOCK_DIAG_BY_FAMILY, flags, payload, use)
+	return s.sendRequest(unix.SOCK_DIAG_BY_FAMILY, flags, append(payload, attributes...), use)
 }
 
 // parseAnswer returns the fixed part of the kernel's answer about a socket; the zero value if it is too short.
