@@ -196,3 +196,23 @@ func returnsOnlyForBinds(addr Address, standby Candidate, compared serviceCompar
 	}
 	return totalSize(compared.restored) == 0 && !slices.ContainsFunc(failure.Names(), isPort)
 }
+
+// postponeBinds keeps the binds of returnsOnlyForBinds from moving addr soon after its last move. If there is another
+// reason to move, such as the priorities, it returns compared without the binds, so that this reason decides. Otherwise
+// it returns the wait.
+func (p *placer) postponeBinds(
+	addr Address, holder Candidate, target rankedTarget, compared serviceComparison,
+) (serviceComparison, wait) {
+	why := poorTargetReason(target, partialFailureHoldDown)
+	until := addr.LastMove.At.Add(why.Delay)
+	if !until.After(p.now) {
+		return compared, wait{}
+	}
+	standby, withoutBinds := target.Candidate, compared
+	withoutBinds.restored = nil
+	mayPreempt := p.outranksHolder(standby, holder) || holder.yieldsForSoftStatus(standby)
+	if mayPreempt || p.assessBenefit(holder, standby, withoutBinds, holder.Excuse.Failure) != noBenefit {
+		return withoutBinds, wait{}
+	}
+	return compared, wait{until, why}
+}

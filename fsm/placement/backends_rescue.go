@@ -12,12 +12,16 @@ import (
 func (p *placer) rescueFailingBackends(addr Address, holder Candidate, target rankedTarget) (result takeover, helps bool) {
 	standby := target.Candidate
 	compared := p.compareService(holder, standby)
+	if !holder.allowsMoveForBackends() {
+		return result, false // The holder's settings (soft_weight 0 or priority 255) disable moves because of backends.
+	}
+	var bindsWait wait
+	if returnsOnlyForBinds(addr, standby, compared) {
+		compared, bindsWait = p.postponeBinds(addr, holder, target, compared)
+	}
 	benefit := p.assessBenefit(holder, standby, compared, holder.Excuse.Failure)
 	if benefit == noBenefit {
 		return result, false
-	}
-	if !holder.allowsMoveForBackends() {
-		return result, false // The holder's settings (soft_weight 0 or priority 255) disable moves because of backends.
 	}
 	result = takeover{due: p.now, why: describeRescue(holder, standby, compared)}
 	if benefit == possibleBenefit && p.answersMoreOwnRequests(holder, standby) {
@@ -61,11 +65,6 @@ func (p *placer) rescueFailingBackends(addr Address, holder Candidate, target ra
 		return result.delayedBy(wait{flapDeadline(addr), why}), true
 	}
 
-	if returnsOnlyForBinds(addr, standby, compared) {
-		why := poorTargetReason(target, partialFailureHoldDown)
-		return result.delayedBy(wait{addr.LastMove.At.Add(why.Delay), why}), true
-	}
-
 	record := p.currentSymptomRecord(addr, holder, fsm.SymptomBackends)
 	if compared.replacesDeadHAProxy {
 		record.Followed = 0 // A dead HAProxy is a certain fault, so skip the hold-down from earlier moves that did not help.
@@ -76,7 +75,7 @@ func (p *placer) rescueFailingBackends(addr Address, holder Candidate, target ra
 	}
 	move := backendRescue{compared: compared, benefit: benefit, servesSome: servesSome, isUnchecked: isUnchecked}
 	why := holdDownForBackends(target, record, move)
-	return result.delayedBy(p.remainingHoldDown(addr, record, why)), true
+	return result.delayedBy(p.remainingHoldDown(addr, record, why)).delayedBy(bindsWait), true
 }
 
 // backendRescue collects what clients stand to win and lose if the address moves because backends are down on its holder.
