@@ -24,6 +24,7 @@ import (
 // everywhere, and so is acme, which has no check.
 const sitesConfig = `  use_backend %[path,map(DIR/sites.map)]
   bind HOST:SECOND
+  bind ANCHOR:SECOND
 
 backend app
   server app1 APP check inter 300ms
@@ -66,7 +67,8 @@ func addSites(base *story, more string) *sites {
 		s.editFile(filepath.Join(n.Dir, "haproxy.cfg"), `level user`, "level admin")
 		s.editFile(filepath.Join(n.Dir, "haproxy.cfg"), `  monitor fail .*\n`, "")
 		s.reload(n.Name, `(?s)  default_backend.*`, strings.NewReplacer(
-			"DIR", n.Dir, "HOST", host, "SECOND", s.second, "APP", n.Server.Address, "API", s.servers[n.Name+" api"].Address,
+			"DIR", n.Dir, "HOST", host, "ANCHOR", n.Anchor, "SECOND", s.second,
+			"APP", n.Server.Address, "API", s.servers[n.Name+" api"].Address,
 		).Replace(sitesConfig+more))
 		s.editFile(n.ConfigFile(), `checks:`, fmt.Sprintf("ports: [%s, %s]\nchecks:", first, s.second))
 	}
