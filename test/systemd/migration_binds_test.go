@@ -197,6 +197,8 @@ func TestMigrationOfServicesWithTheirOwnAddresses(t *testing.T) {
 	s.wantStayOn(s.lb1, "`ports` has a port of the private address")
 	s.lb1.editHAProxy("/^listen admin/,$d")
 	s.wantStayOn(s.lb1, "the holder has closed that port")
+	s.lb1.awaitStatusText("port 8404")
+	runOnAll(s.machines[:2], "sed -i 's/^ports: .*/ports: [80, 3306]/' /etc/buoy/buoy.yaml; buoy reload")
 
 	for _, m := range []*machine{s.lb2, s.lb1} {
 		m.editHAProxy("s/bind " + databaseIP + ":3306/bind " + gatewayIP + ":3306/")
@@ -216,7 +218,7 @@ func TestMigrationWithABalancerThatHadNoKeepalived(t *testing.T) {
 	lb4.awaitBoot()
 	lb4.copyToHome(findBuiltPackage(t, ".deb"))
 	lb4.addSection(sections)
-	code := codePattern.FindString(s.lb1.run("buoy invite"))
+	code := codePattern.FindString(s.lb1.runInTerminal("buoy invite"))
 	lb4.runInTerminal("apt install ./buoy_*.deb && buoy setup", answer{question: codeQuestion, text: code, secret: true}, answerYes)
 	lb4.isSetUp()
 	for _, m := range []*machine{s.lb1, lb4} {
