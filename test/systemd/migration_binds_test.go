@@ -219,7 +219,8 @@ func TestMigrationWithABalancerThatHadNoKeepalived(t *testing.T) {
 	lb4.copyToHome(findBuiltPackage(t, ".deb"))
 	lb4.addSection(sections)
 	code := codePattern.FindString(s.lb1.runInTerminal("buoy invite"))
-	lb4.runInTerminal("apt install ./buoy_*.deb && buoy setup", answer{question: codeQuestion, text: code, secret: true}, answerYes)
+	codeAnswer := answer{question: codeQuestion, text: code, secret: true, shown: true}
+	lb4.runInTerminal("apt install ./buoy_*.deb && buoy setup", codeAnswer, answerYes)
 	lb4.isSetUp()
 	for _, m := range []*machine{s.lb1, lb4} {
 		if shown := m.run("grep -h -e 'bind.*8404' -e ^ports /etc/haproxy/haproxy.cfg /etc/buoy/buoy.yaml"); strings.Count(shown, "8404") != 1 {
