@@ -182,9 +182,9 @@ func (p *placer) withExpectedBinds(demand fsm.Demand) (next fsm.Demand, changed 
 	return demand, !reflect.DeepEqual(demand.Binds, p.Demand.Binds)
 }
 
-// returnsOnlyForBinds reports whether addr has left standby because its backends failed, and would return there only for
-// binds that the holder lacks. Clients may not need those binds, and the backends may fail again as soon as they get
-// requests.
+// returnsOnlyForBinds reports whether addr has left standby because its backends failed, and would return there only
+// for binds that the holder lacks. Clients may not need those binds, and the backends may fail again as soon as they
+// get requests.
 func returnsOnlyForBinds(addr Address, standby Candidate, compared serviceComparison) bool {
 	failure := addr.LastMove.Failure
 	if addr.LastMove.From != standby.displayName() || failure == (fsm.Failure{}) || len(compared.restored) == 0 {
