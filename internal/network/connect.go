@@ -2,6 +2,7 @@ package network
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"net"
 	"net/netip"
@@ -71,4 +72,12 @@ func IsTLSAlert(err error) bool {
 // InterruptWith makes reads and writes on conn fail when ctx ends. The caller must call stop.
 func InterruptWith(ctx context.Context, conn interface{ SetDeadline(time.Time) error }) (stop func() bool) {
 	return context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // It fails only if conn is closed.
+}
+
+// IsCertificateRejected reports whether err means that a member runs, but that it and this node do not accept each
+// other's certificates. The cause is a different secret or a wrong clock.
+func IsCertificateRejected(err error) bool {
+	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+	_, invalid := errors.AsType[x509.CertificateInvalidError](err)
+	return unknown || invalid || IsTLSAlert(err)
 }

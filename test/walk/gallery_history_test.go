@@ -1,7 +1,6 @@
 package walk
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -40,8 +39,7 @@ func recoverWithRecord(survivor *machine) {
 
 // inquire lets the record of m ask the cloud and the other members while m has no leader, as a daemon does.
 func (m *machine) inquire() {
-	d := m.daemon
-	go m.record.Inquire(m.t.Context(), func(context.Context) view.Status { return m.completeOwnView(d.Status()) })
+	go m.record.Inquire(m.t.Context(), m.survey.Status)
 }
 
 func TestHistoryAfterRecover(t *testing.T) {

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
-	"github.com/buoy-lb/buoy/internal/view"
-	"github.com/buoy-lb/buoy/test/walk/host"
 )
 
 // consoleMoves are about an address whose holder the cloud does not confirm.
@@ -146,14 +144,6 @@ func (s *site) setFaultsOnAll(change func(*faults)) {
 	for _, m := range s.machines {
 		m.setFaults(change)
 	}
-}
-
-// readStatus returns what `buoy status` on the machine gets from its daemon.
-func (m *machine) readStatus() view.Status {
-	var config host.Machine
-	var p process
-	m.locked(func() { config, p = m.describeForDaemon(), process{m, m.process} })
-	return passAsJSON(newAlertCluster(p, m.daemon, config).Status(m.t.Context()))
 }
 
 // wantVerdict advances time until the verdict on m begins with want, and records a failure if that takes longer than
