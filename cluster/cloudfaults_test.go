@@ -43,11 +43,13 @@ func TestPartialSuccessIsVisible(t *testing.T) {
 			t.Fatalf("the IPv4 address waits for the other: %+v", lb1.node.Status().Addresses)
 		}
 		time.Sleep(10 * time.Second)
-		for _, a := range lb1.node.Status().Addresses {
-			if a.IP == ip4 && (a.State != view.AddressClaimed || a.Error != "") {
+		status := lb1.node.Status()
+		for _, a := range status.Addresses {
+			failure := status.OfAddress(a.IP).Error
+			if a.IP == ip4 && (a.State != view.AddressClaimed || failure != "") {
 				t.Errorf("the address that is here: %+v", a)
 			}
-			if a.IP == ip6 && (a.State != view.AddressClaiming || !strings.Contains(a.Error, "503")) {
+			if a.IP == ip6 && (a.State != view.AddressClaiming || !strings.Contains(failure, "503")) {
 				t.Errorf("the address that cannot be claimed: %+v", a)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/election"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -54,7 +55,7 @@ func (l *loop) explainMove(order *fsm.Order, place placement.Placement, state fs
 	holder, _ := state.HolderOf(place.IP)
 	report := l.reportOf(holder, state)
 	order.Reason = l.describeMove(place, state)
-	order.Cause = view.DescribeCause(place.Reason, report)
+	order.Cause = diagnosis.DescribeCause(place.Reason, report)
 
 	if since := l.lead.addresses[place.IP].bridgedSince; !since.IsZero() {
 		order.Bridge = now.Sub(since)

@@ -37,8 +37,9 @@ func outdatedCluster(t *testing.T, ip netip.Addr, lag func() time.Duration, test
 			t.Errorf("false warnings:\n%s", text)
 		}
 		for _, m := range s.members {
-			for _, other := range m.node.Status().Members {
-				if fault := other.Report.ClaimFault; fault != "" {
+			status := m.node.Status()
+			for _, other := range status.Members {
+				if fault := status.OfMember(other.ID).Report.ClaimFault; fault != "" {
 					t.Errorf("%s counts as faulty: %s", other.ID, fault)
 				}
 			}
@@ -228,8 +229,10 @@ func TestOutdatedHolderAndALeaderThatOnlyChecks(t *testing.T) {
 		}
 		for range 60 {
 			time.Sleep(time.Second)
-			if a := s.leader().node.Status().Addresses[0]; a.Holder != lb2.name || a.Error != "" || a.ExternalChanges > 0 {
-				t.Fatalf("%+v; want it at lb2", a)
+			status := s.leader().node.Status()
+			a := status.Addresses[0]
+			if facts := status.OfAddress(a.IP); a.Holder != lb2.name || facts.Error != "" || facts.ExternalChanges > 0 {
+				t.Fatalf("%+v, %+v; want it at lb2", a, facts)
 			}
 		}
 	})

@@ -6,25 +6,26 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // addPairStatus adds to s whether the members of v are a pair, and what is known about the clients of its silent holder.
-func addPairStatus(s *view.Status, v placement.View, lead *leaderState) {
+func addPairStatus(s *diagnosis.Facts, v placement.View, lead *leaderState) {
 	s.Pair, s.PairObstacle, s.CanPair = v.IsPair(), v.PairObstacle(), canPair(v)
 	if lead != nil && !lead.holderVotesSince.IsZero() {
 		s.HolderVotesFor = time.Since(lead.holderVotesSince)
 	}
 	holder, isHeld := findPairHolder(v)
-	i := slices.IndexFunc(s.Members, func(m view.Member) bool { return m.RaftID == holder.Member.ID })
-	if !isHeld || s.Members[i].ReasonCode != fsm.ReasonUnreachable || s.Members[i].Off {
+	i := slices.IndexFunc(s.Members, func(m view.Member) bool { return s.OfMember(m.ID).RaftID == holder.Member.ID })
+	if !isHeld || s.OfMember(s.Members[i].ID).ReasonCode != fsm.ReasonUnreachable || s.Members[i].Off {
 		return
 	}
 	comparison := holder.Comparison
 	if lead == nil { // Only a leader compares.
 		comparison = judgeOwnProbes(v.PartnerOf(holder.Member.ID).Report, holder.Member.ID)
 	}
-	s.Members[i].Comparison = &comparison
+	s.EditMember(s.Members[i].ID).Comparison = &comparison
 }
 
 // canPair reports whether the members of v would be a pair if all had `pair: true`.

@@ -166,7 +166,8 @@ func TestPauseWithACloudThatCannotTell(t *testing.T) {
 		looks := w.cloud.countHolderQueries()
 		w.wantNoWritesFor(2 * time.Minute)
 		s := w.leader().Status()
-		if a := s.Addresses[0]; a.State != view.AddressPaused || a.Error != "" || s.Members[1].State == view.StateMaster {
+		a := s.Addresses[0]
+		if a.State != view.AddressPaused || s.OfAddress(a.IP).Error != "" || s.Members[1].State == view.StateMaster {
 			t.Errorf("%s, %+v", s.Members[1].State, a)
 		}
 		if n := w.cloud.countHolderQueries() - looks; n > 26 {
@@ -188,7 +189,7 @@ func TestPauseWithACloudThatFails(t *testing.T) {
 		w.cloud.failRequestsFrom("lb1", errShared)
 		time.Sleep(time.Minute)
 		s := w.nodes["lb1"].Status()
-		if a := s.Addresses[0]; a.State != view.AddressUnverified || a.Error == "" {
+		if a := s.Addresses[0]; a.State != view.AddressUnverified || s.OfAddress(a.IP).Error == "" {
 			t.Errorf("%s, %+v", s.Members[0].State, a)
 		}
 	})

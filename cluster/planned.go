@@ -10,6 +10,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
 	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -73,7 +74,7 @@ func (l *loop) decideForPlannedStep(id string, awaitsChecks bool) (placement.Dec
 // findObstacle returns the address that speaks most against taking the member id out of service, as the status words it.
 func findObstacle(d placement.Decision, id string) view.Address {
 	ip, succession := d.FindObstacle(id)
-	return view.Address{IP: ip, Succession: view.NewSuccession(succession)}
+	return view.Address{IP: ip, Succession: diagnosis.NewSuccession(succession)}
 }
 
 // checkMayLeave returns a refusal if the leave of this node would send clients that are served to a standby that fails

@@ -239,9 +239,11 @@ func TestALongRefusalKeepsTheStatusSteady(t *testing.T) {
 		for range 30 {
 			time.Sleep(time.Second)
 			synctest.Wait() // A turn may begin at this very instant, and its order is not yet in the log.
-			for _, addr := range s.findLeader(t).node.Status().Addresses {
-				if addr.State != view.AddressClaiming || addr.Error == "" || addr.Moving == nil {
-					t.Fatalf("%s is %s with the error %q, want a refused move", addr.IP, addr.State, addr.Error)
+			status := s.findLeader(t).node.Status()
+			for _, addr := range status.Addresses {
+				failure := status.OfAddress(addr.IP).Error
+				if addr.State != view.AddressClaiming || failure == "" || addr.Moving == nil {
+					t.Fatalf("%s is %s with the error %q, want a refused move", addr.IP, addr.State, failure)
 				}
 				targets[addr.Moving.To] = true
 			}

@@ -33,7 +33,7 @@ func TestLapsedAddressIsClaimedAtOnce(t *testing.T) {
 		}
 		w.servedBy("lb1", time.Second)
 		time.Sleep(time.Second) // for the confirmation
-		if s := w.leader().Status(); w.countDrifts() > 0 || s.Addresses[0].ExternalChanges > 0 {
+		if s := w.leader().Status(); w.countDrifts() > 0 || s.OfAddress(s.Addresses[0].IP).ExternalChanges > 0 {
 			t.Errorf("the lapses count as drifts: %+v", s.History)
 		}
 
@@ -89,7 +89,8 @@ func TestResumeTakesOverFromKeepalived(t *testing.T) {
 	testutil.SlowWithRace(t)
 	threeOnASegment(t, func(t *testing.T, w *world) {
 		w.watchKeepalived()
-		if a := w.leader().Status().Addresses[0]; a.Holder != "lb1" || !a.HeldByKeepalived || w.segment.server(testIP) != "" {
+		s := w.leader().Status()
+		if a := s.Addresses[0]; a.Holder != "lb1" || !s.OfAddress(a.IP).HeldByKeepalived || w.segment.server(testIP) != "" {
 			t.Fatalf("the status says %+v, and buoy has the address on %q", a, w.segment.server(testIP))
 		}
 		w.resumeMoves()
@@ -113,7 +114,8 @@ func TestPausedClusterFollowsKeepalived(t *testing.T) {
 		for _, master := range []string{"lb2", "lb1", "", "lb1", "lb3", "lb2"} {
 			w.segment.moveKeepalived(master)
 			time.Sleep(hintGracePeriod + 3*tickInterval)
-			if a := w.leader().Status().Addresses[0]; a.Holder != master || a.HeldByKeepalived != (master != "") {
+			s := w.leader().Status()
+			if a := s.Addresses[0]; a.Holder != master || s.OfAddress(a.IP).HeldByKeepalived != (master != "") {
 				t.Fatalf("the status says %+v; want keepalived's address on %q", a, master)
 			}
 			if server := w.segment.server(testIP); server != "" {

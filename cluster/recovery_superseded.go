@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -53,7 +54,7 @@ func (l *loop) searchForRecoveryIfDue() {
 }
 
 // hasRecentDrift reports whether an address is at a machine outside of the cluster, or had to be moved back recently.
-func hasRecentDrift(s view.Status) bool {
+func hasRecentDrift(s *diagnosis.Facts) bool {
 	isLost := func(a view.Address) bool { return a.Holder == "" && a.Instance != "" }
 	isRepair := func(t fsm.Transition) bool {
 		return t.Code == fsm.MoveDrift && t.Age(time.Now()) < externalChangeWindow

@@ -12,6 +12,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/testutil"
@@ -29,7 +30,7 @@ var (
 	testAPI    = netip.MustParseAddrPort("198.51.100.53:443")
 )
 
-func hasProblem(s view.Status, code view.Code) bool {
+func hasProblem(s *diagnosis.Facts, code view.Code) bool {
 	return slices.ContainsFunc(s.Problems, func(f view.Finding) bool { return f.Code == code })
 }
 

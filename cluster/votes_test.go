@@ -261,7 +261,8 @@ func TestHolderThatStopsSlowly(t *testing.T) {
 		if n := w.leader().changesOfMembers() - changes; n > 0 {
 			t.Errorf("the voters have changed %d times more while lb1 stops", n)
 		}
-		if lb1, _ := w.leader().Status().Member("lb1"); lb1.ReasonCode != fsm.ReasonStopping || lb1.Off {
+		s := w.leader().Status()
+		if lb1, _ := s.Member("lb1"); s.OfMember("lb1").ReasonCode != fsm.ReasonStopping || lb1.Off {
 			t.Errorf("lb1 stops, and the status says %q, off: %v", lb1.Reason, lb1.Off)
 		}
 		<-ended

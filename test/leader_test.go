@@ -46,8 +46,8 @@ func (withoutAlerts) AnswerAboutAlerts(context.Context, notify.Request) (notify.
 // blind answers the questions that nobody asks here.
 type blind struct{ *cluster.Node }
 
-func (blind) Status(context.Context) view.Status                  { return view.Status{} }
-func (blind) View() view.Status                                   { return view.Status{} }
+func (blind) Status(context.Context) view.Diagnosis               { return view.Diagnosis{} }
+func (blind) View() view.Diagnosis                                { return view.Diagnosis{} }
 func (blind) OwnFaults() []view.Fault                             { return nil }
 func (blind) Timeline(context.Context, view.Status) view.Timeline { return view.Timeline{} }
 func (blind) History() []view.Transition                          { return nil }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -52,7 +53,7 @@ func TestLossOfQuorumBeginsAtTheLastContact(t *testing.T) {
 	} {
 		record, now := NewFaultRecord(nil), time.Now()
 		for range tc.inquiries {
-			record.storeInquiry(view.Status{Raft: view.Raft{LastContactMS: tc.silenceMS}}, now)
+			record.storeInquiry(&diagnosis.Facts{Raft: view.Raft{LastContactMS: tc.silenceMS}}, now)
 		}
 		fault := record.newFault(view.NewFinding(view.NoLeader, "lb1 does not answer").About("lb1"), "lb3", now)
 		if got := now.Sub(fault.At); got != tc.want || (fault.NoticedAt != nil) != (tc.want > 0) {

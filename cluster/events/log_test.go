@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -22,8 +23,8 @@ func TestLogNamesLeadersAndMissingMembers(t *testing.T) {
 			LeaderlessGrace: 3 * time.Second, Faults: record, Event: func(string, ...any) {},
 			Log: hclog.New(&hclog.LoggerOptions{Output: &out, DisableTime: true}),
 		})
-		ledBy := func(leader string, term uint64) view.Status {
-			s := view.Status{Self: "lb3", Raft: view.Raft{Leader: leader, Term: term, Voters: 3, Quorum: 2}}
+		ledBy := func(leader string, term uint64) *diagnosis.Facts {
+			s := &diagnosis.Facts{Self: "lb3", Raft: view.Raft{Leader: leader, Term: term, Voters: 3, Quorum: 2}}
 			others := view.StateUnreachable
 			if leader != "" {
 				s.LeaderID, others = leader+"-5f3a", view.StateBackup
@@ -31,8 +32,8 @@ func TestLogNamesLeadersAndMissingMembers(t *testing.T) {
 			s.Members = []view.Member{{ID: "lb1", Voter: true, State: others}, {ID: "lb2", Voter: true, State: others}, {ID: "lb3", Voter: true}}
 			return s
 		}
-		go record.Inquire(t.Context(), func(context.Context) view.Status { return ledBy("", 3) })
-		for _, s := range []view.Status{ledBy("lb1", 2), ledBy("lb2", 3), ledBy("", 3), ledBy("lb2", 4)} {
+		go record.Inquire(t.Context(), func(context.Context) *diagnosis.Facts { return ledBy("", 3) })
+		for _, s := range []*diagnosis.Facts{ledBy("lb1", 2), ledBy("lb2", 3), ledBy("", 3), ledBy("lb2", 4)} {
 			for range 30 {
 				c.Update(s, false, false)
 				time.Sleep(time.Second)

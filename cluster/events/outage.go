@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -20,7 +21,7 @@ type outage struct {
 //
 // The alert about an outage replaces the alert about the node's FAULT. So both events come before the EventRole that has the same cause,
 // and have its State and Reason.
-func (c *Changes) notifyOutage(s view.Status, m view.Member, now time.Time) {
+func (c *Changes) notifyOutage(s *diagnosis.Facts, m view.Member, now time.Time) {
 	o := &c.outage
 	lasts := s.LeaderID == "" && s.MayLackAddress()
 	if lasts && o.since.IsZero() {

@@ -6,24 +6,26 @@ import (
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // notifyRoles emits an event if the state of own, which is this node, has changed. If the addresses are spread, it
 // emits an event for each address whose state has changed.
-func (c *Changes) notifyRoles(status view.Status, own view.Member) {
+func (c *Changes) notifyRoles(status *diagnosis.Facts, own view.Member) {
 	c.notifyRole(status, own, netip.Addr{}, !c.Spread)
 	if !c.Spread {
 		return
 	}
+	single := *status // as if the cluster had only one of the addresses
 	for _, addr := range status.Addresses {
-		status.Addresses, own.State = []view.Address{addr}, addr.Own
-		c.notifyRole(status, own, addr.IP, true)
+		single.Addresses, own.State = []view.Address{addr}, status.OfAddress(addr.IP).Own
+		c.notifyRole(&single, own, addr.IP, true)
 	}
 }
 
 // notifyRole stores this node's state for ip and, if emit is set, emits an event if the state has changed.
-func (c *Changes) notifyRole(status view.Status, own view.Member, ip netip.Addr, emit bool) {
+func (c *Changes) notifyRole(status *diagnosis.Facts, own view.Member, ip netip.Addr, emit bool) {
 	was := c.states[ip]
 	state, reason := c.vrrpState(status, own, was)
 	c.states[ip] = state
@@ -33,10 +35,9 @@ func (c *Changes) notifyRole(status view.Status, own view.Member, ip netip.Addr,
 }
 
 // vrrpState returns the VRRP state of own, which is this node, and the reason for it. was is the previous state.
-func (c *Changes) vrrpState(status view.Status, own view.Member, was fsm.VRRP) (fsm.VRRP, string) {
-	switch {
-	case own.State == view.StateFault && was == "" &&
-		own.Report.Health != fsm.HealthFault && own.Report.ClaimFault == "":
+func (c *Changes) vrrpState(status *diagnosis.Facts, own view.Member, was fsm.VRRP) (fsm.VRRP, string) {
+	switch report := status.OfMember(own.ID).Report; {
+	case own.State == view.StateFault && was == "" && report.Health != fsm.HealthFault && report.ClaimFault == "":
 		return was, "" // the first checks are still running
 	case own.State == view.StateFault:
 		return fsm.VRRPFault, own.Reason

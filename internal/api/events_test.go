@@ -27,12 +27,12 @@ type changing struct {
 }
 
 func newChanging() *changing {
-	n := &changing{fakeNode: fakeNode{status: viewtest.Full()}}
+	n := &changing{fakeNode: fakeNode{status: viewtest.Full().Diagnosis}}
 	n.holder.Store(new("lb1"))
 	return n
 }
 
-func (c *changing) Status(ctx context.Context) view.Status {
+func (c *changing) Status(ctx context.Context) view.Diagnosis {
 	c.asked.Add(1)
 	s := viewtest.Full()
 	s.Time, s.Raft.LastContactMS = time.Now(), new(time.Now().UnixMilli())
@@ -40,7 +40,7 @@ func (c *changing) Status(ctx context.Context) view.Status {
 	if ctx.Err() != nil {
 		s.Addresses[0].Holder = "unknown: the request was cancelled"
 	}
-	return s
+	return s.Diagnosis
 }
 
 func (c *changing) Timeline(context.Context, view.Status) view.Timeline {

@@ -58,7 +58,7 @@ func (m metricWriter) writeBool(name, help string, on bool, labels ...string) {
 }
 
 // writeView writes the metrics of a node's own view.
-func (m metricWriter) writeView(s view.Status) {
+func (m metricWriter) writeView(s view.Diagnosis) {
 	leader, known := s.Leader()
 	m.writeBool("has_leader", "Whether this node knows a leader.", known)
 	m.writeBool("is_leader", "Whether this node leads.", leader.Self)
@@ -108,7 +108,7 @@ func (m metricWriter) writeFindings(found []view.Finding) {
 }
 
 // writeCluster writes the metrics of all members and addresses, which only the leader knows.
-func (m metricWriter) writeCluster(s view.Status) {
+func (m metricWriter) writeCluster(s view.Diagnosis) {
 	count := map[view.MemberState]int{}
 	eligible := 0
 	for _, member := range s.Members {
@@ -133,7 +133,7 @@ func (m metricWriter) writeCluster(s view.Status) {
 	for _, ip := range s.Addresses {
 		holder, ok := s.Member(ip.Holder)
 		here := slices.Contains([]view.AddressState{view.AddressClaimed, view.AddressUnverified, view.AddressPaused}, ip.State)
-		held := here && ok && (!holder.CannotServe() || holder.MayServe() || ip.IsOnStoppedHolder()) && ip.CutOff == ""
+		held := here && ok && (!holder.CannotServe() || slices.Contains(s.MayServe, holder.ID) || ip.IsOnStoppedHolder()) && ip.CutOff == ""
 		m.writeBool("address_held", "Whether a member that can serve has the floating IP, according to the cloud's last answer.", held, "ip", ip.IP.String())
 		if ip.VerifiedAt != nil {
 			m.writeGauge("address_verified_timestamp_seconds", "When the cloud last confirmed the holder of the floating IP.", float64(ip.VerifiedAt.UnixMilli())/1000, "ip", ip.IP.String())

@@ -20,7 +20,7 @@ func newPastNode(faults ...view.Fault) *fakeNode {
 	s := viewtest.Faults(noon, "hetzner")["healthy"]
 	s.Addresses[0].Holder = "lb2"
 	stages := view.Stages{Detect: 210, Elect: 13, Claim: 3.7, Confirm: 1020, Total: 1246.7}
-	return &fakeNode{status: s, faults: faults, history: []view.Transition{
+	return &fakeNode{status: s.Diagnosis, faults: faults, history: []view.Transition{
 		{At: minutesAgo(50), IP: s.Addresses[0].IP, From: "lb1", To: "lb2", Reason: "lb1 did not answer", StagesMS: stages},
 	}}
 }

@@ -167,7 +167,7 @@ func describeFinding(member, statement string) string {
 }
 
 // hasLeft reports whether the subject of an alert is the name of a member that status no longer has.
-func hasLeft(subject string, status view.Status) bool {
+func hasLeft(subject string, status view.Diagnosis) bool {
 	_, notAddress := netip.ParseAddr(subject)
 	_, isMember := status.Member(subject)
 	return subject != "" && notAddress != nil && !isMember && len(status.Members) > 0

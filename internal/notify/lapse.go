@@ -31,7 +31,7 @@ var timesToFind = map[fsm.EventKind]time.Duration{
 }
 
 // followLapsedProblem ends the problem of s if the leader no longer has it, and forgets it once another leader has sent it.
-func (s *alertState) followLapsedProblem(now time.Time, status view.Status) {
+func (s *alertState) followLapsedProblem(now time.Time, status view.Diagnosis) {
 	l, seen := s.lapse, viewProblem(s.event, status)
 	l.checkAt = now.Add(settleTime)
 	if seen != l.seen { // A new leader takes a moment to find a problem, so one look is not enough.
@@ -48,7 +48,7 @@ func (s *alertState) followLapsedProblem(now time.Time, status view.Status) {
 }
 
 // viewProblem returns what status says about the problem of e.
-func viewProblem(e fsm.Event, status view.Status) problemView {
+func viewProblem(e fsm.Event, status view.Diagnosis) problemView {
 	if !status.IsLeadersView() {
 		return problemView{}
 	}

@@ -18,7 +18,7 @@ type lastVerdict struct {
 
 // recordLook records the verdict in status. The verdict of a node that cannot ask its leader does not count as good,
 // because that node's own view may be wrong for any time.
-func (v *lastVerdict) recordLook(now time.Time, status view.Status) {
+func (v *lastVerdict) recordLook(now time.Time, status view.Diagnosis) {
 	saysServed := status.SaysServed() && len(status.ListOutageProblems()) == 0
 	if status.Electing() { // The node knows less than before, so an election ends no outage.
 		saysServed = saysServed && v.saysServed

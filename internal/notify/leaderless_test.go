@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -25,17 +26,18 @@ func takenBack() fsm.Event {
 
 // loseMajority plays the beginning of an outage, as cluster/events reports it. change may alter the status, in which the daemons of
 // the other members are known to have stopped.
-func (q *queueTest) loseMajority(at time.Duration, holder string, change func(*view.Status)) {
+func (q *queueTest) loseMajority(at time.Duration, holder string, change func(*diagnosis.Facts)) {
 	q.queue.start.leaderAt = q.begin // This daemon has had a leader.
 	q.until(at + grace)
 	q.status = sampleStatus("layer2", "no leader")
 	q.status.Addresses[0].Holder = holder
-	for i := range q.status.Members {
-		q.status.Members[i].Silence = ""
+	for _, m := range q.status.Members {
+		q.status.EditMember(m.ID).Silence = ""
 	}
 	if change != nil {
-		change(&q.status)
+		change(q.status)
 	}
+	q.status.Diagnose()
 	began := leaderless(holder, fsm.PhaseBegan, fsm.VRRPFault)
 	began.At = q.begin.Add(at)
 	q.queue.recordEvent(began, q.now)
@@ -50,24 +52,25 @@ func (q *queueTest) regainAddress(at time.Duration) {
 	q.at(at, takenBack())
 }
 
-func silenceOthers(s *view.Status) {
-	s.Members[1].Silence, s.Members[2].Silence = view.SilenceOfMachine, view.SilenceOfMachine
+func silenceOthers(s *diagnosis.Facts) {
+	s.EditMember("lb2").Silence = diagnosis.SilenceOfMachine
+	s.EditMember("lb3").Silence = diagnosis.SilenceOfMachine
 }
 
 func TestTitleSaysWhatIsKnownOfTheAddress(t *testing.T) {
-	keptBy := func(holder string) func(*view.Status) {
-		return func(s *view.Status) { s.Addresses[0].Holder, s.Addresses[0].Kept = holder, true }
+	keptBy := func(holder string) func(*diagnosis.Facts) {
+		return func(s *diagnosis.Facts) { s.Addresses[0].Holder, s.Addresses[0].Kept = holder, true }
 	}
 	for name, tc := range map[string]struct {
 		holder string
-		change func(*view.Status)
+		change func(*diagnosis.Facts)
 		want   string
 	}{
 		"the holder knows":             {"lb1", nil, "no machine has 203.0.113.10"},
 		"a standby knows":              {"lb2", nil, "no machine has 203.0.113.10"},
-		"a witness knows":              {"", func(s *view.Status) { s.Addresses = nil }, "no machine has the address"},
+		"a witness knows":              {"", func(s *diagnosis.Facts) { s.Addresses = nil }, "no machine has the address"},
 		"the others may have a leader": {"lb1", silenceOthers, "lb1 has given up 203.0.113.10"},
-		"the others have a leader":     {"lb1", func(s *view.Status) { s.Others = &view.Status{} }, "lb1 has given up 203.0.113.10"},
+		"the others have a leader":     {"lb1", func(s *diagnosis.Facts) { s.Others = &view.Status{} }, "lb1 has given up 203.0.113.10"},
 		"another member has taken it":  {"lb1", keptBy("lb2"), "lb1 has given up 203.0.113.10"},
 		"a standby may be cut off": {
 			"lb2", silenceOthers,
@@ -166,7 +169,7 @@ func TestTheEndOfAnOutageDoesNotEndAnOpenFault(t *testing.T) {
 	q.at(0, role(fsm.VRRPFault))
 	q.loseMajority(time.Minute, "lb2", silenceOthers)
 	q.at(2*time.Minute, leaderless("lb2", fsm.PhaseOver, fsm.VRRPFault))
-	due := q.queue.takeDueAlerts(q.now.Add(settleTime), q.status)
+	due := q.queue.takeDueAlerts(q.now.Add(settleTime), q.status.Diagnosis)
 	if len(due) != 1 {
 		t.Fatalf("%d alerts", len(due))
 	}

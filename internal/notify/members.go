@@ -22,12 +22,12 @@ const (
 // Cluster is what Alerts needs of its node.
 type Cluster interface {
 	// View returns this node's own view, which may be a moment old. It is cheap.
-	View() view.Status
+	View() view.Diagnosis
 	// Status returns what `buoy status` shows.
-	Status(ctx context.Context) view.Status
+	Status(ctx context.Context) view.Diagnosis
 	// WatchStatus is Status for the regular looks at the verdict, which one goroutine takes. It may reuse an answer of
 	// the cloud. If the leader does not answer, it sets Others to the view of a member that has a leader.
-	WatchStatus(ctx context.Context) view.Status
+	WatchStatus(ctx context.Context) view.Diagnosis
 	// AskMember returns what Alerts.Answer returns on that member.
 	AskMember(ctx context.Context, member view.Member, request Request) (Answer, error)
 }
@@ -97,7 +97,7 @@ func (a *Alerts) addOtherAlerts(answer *Answer, counts func(alertKey) bool) {
 }
 
 // askMembers returns the answers of the other members, by name. A member of the previous release gives none.
-func askMembers(ctx context.Context, cluster Cluster, status view.Status) map[string]Answer {
+func askMembers(ctx context.Context, cluster Cluster, status view.Diagnosis) map[string]Answer {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	answers := map[string]Answer{}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
@@ -57,7 +58,7 @@ func (s *threeMembers) playRandomly(random *rand.Rand) (isDown, differs bool) {
 		case 1:
 			differs = true
 			own := verdicts[random.IntN(len(verdicts))]
-			s.locked(func() { s.members["lb3"].ownView = func(status *view.Status) { status.Problems = own } })
+			s.locked(func() { s.members["lb3"].ownView = func(status *diagnosis.Facts) { status.Problems = own } })
 		}
 		wait(time.Duration(2000+random.IntN(25000)) * time.Millisecond)
 	}

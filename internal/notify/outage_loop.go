@@ -50,7 +50,7 @@ func (a *Alerts) watchOutages(ctx context.Context, id Identity, cluster Cluster)
 }
 
 // recordLook records the verdict in status, and reports whether an alert is due unless another member has sent it.
-func (a *Alerts) recordLook(now time.Time, status view.Status) (mayBeDue bool) {
+func (a *Alerts) recordLook(now time.Time, status view.Diagnosis) (mayBeDue bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.verdict.recordLook(now, status)
@@ -71,7 +71,7 @@ func (a *Alerts) recordLook(now time.Time, status view.Status) (mayBeDue bool) {
 }
 
 // sendOutageAlert sends the alert that is still due in view of what the members have sent, if any.
-func (a *Alerts) sendOutageAlert(id Identity, now time.Time, status view.Status, answers map[string]Answer) {
+func (a *Alerts) sendOutageAlert(id Identity, now time.Time, status view.Diagnosis, answers map[string]Answer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, answer := range answers {

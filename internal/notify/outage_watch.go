@@ -38,7 +38,7 @@ func (w *outageWatch) areClientsServed() bool {
 }
 
 // recordVerdict records what status says about the clients. It returns false if status says nothing.
-func (w *outageWatch) recordVerdict(now time.Time, status view.Status) bool {
+func (w *outageWatch) recordVerdict(now time.Time, status view.Diagnosis) bool {
 	causes := listCauses(status.ListOutageProblems())
 	switch {
 	case len(status.Members) == 0: // The node has left its cluster, which ends no outage.
@@ -54,7 +54,7 @@ func (w *outageWatch) recordVerdict(now time.Time, status view.Status) bool {
 }
 
 // prepareStep reports whether a step is due as far as this member knows, and notes since when.
-func (w *outageWatch) prepareStep(now time.Time, status view.Status) bool {
+func (w *outageWatch) prepareStep(now time.Time, status view.Diagnosis) bool {
 	choice := w.chooseStep(now, status)
 	if choice.step == stepBegin {
 		w.history.recordBeginning(choice.since, w.listUntoldProblems(status)[0].OutageCause)
@@ -67,7 +67,7 @@ func (w *outageWatch) prepareStep(now time.Time, status view.Status) bool {
 }
 
 // chooseStep gathers the facts for chooseOutageStep.
-func (w *outageWatch) chooseStep(now time.Time, status view.Status) outageChoice {
+func (w *outageWatch) chooseStep(now time.Time, status view.Diagnosis) outageChoice {
 	turn := countBetterSenders(status)
 	hasOwnAlert := func(problem view.OutageProblem) bool {
 		kind, _ := problem.Finding.NameAlert()
@@ -104,7 +104,7 @@ func (w *outageWatch) mayPassForEnded(t toldCause) bool {
 }
 
 // listUntoldProblems returns the problems behind the verdict that are news to people.
-func (w *outageWatch) listUntoldProblems(status view.Status) []view.OutageProblem {
+func (w *outageWatch) listUntoldProblems(status view.Diagnosis) []view.OutageProblem {
 	believed := w.listBelievedCauses()
 	return slices.DeleteFunc(status.ListOutageProblems(), func(problem view.OutageProblem) bool {
 		return isTold(problem.OutageCause, believed)
@@ -146,7 +146,7 @@ func (t toldCause) isKnownToSender(now time.Time, answers map[string]Answer) boo
 }
 
 // takeAlert takes the step that is due, and returns its alert, if it has one.
-func (w *outageWatch) takeAlert(now time.Time, status view.Status, answers map[string]Answer) (due alert, isDue bool) {
+func (w *outageWatch) takeAlert(now time.Time, status view.Diagnosis, answers map[string]Answer) (due alert, isDue bool) {
 	choice := w.chooseStep(now, status)
 	event := fsm.Event{
 		Kind: outageKey.kind, Finding: codeOutage, At: now, Term: status.Raft.Term, Leader: status.Raft.Leader,

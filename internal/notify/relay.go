@@ -112,6 +112,6 @@ func (a *Alerts) followForMember(id string) (isSending bool, err error) {
 }
 
 // hasOtherSender reports whether another member has targets for alerts, whether it answers or not.
-func hasOtherSender(status view.Status) bool {
+func hasOtherSender(status view.Diagnosis) bool {
 	return slices.ContainsFunc(status.Members, func(m view.Member) bool { return m.ID != status.Self && !m.LacksAlerts })
 }

@@ -9,7 +9,7 @@ import (
 
 // rankSenders returns the other members that have targets for alerts and answer, and this node, the most promising
 // sender first. Members with the same status get the same order: ties are broken by name.
-func rankSenders(status view.Status) []view.Member {
+func rankSenders(status view.Diagnosis) []view.Member {
 	senders := slices.DeleteFunc(slices.Clone(status.Members), func(m view.Member) bool {
 		return m.ID != status.Self && (m.LacksAlerts || m.State == view.StateUnreachable)
 	})
@@ -21,7 +21,7 @@ func rankSenders(status view.Status) []view.Member {
 
 // rateRisk returns how likely it is that an alert of m does not get out during an outage, as a number that is 0 at
 // best.
-func rateRisk(m view.Member, status view.Status) int {
+func rateRisk(m view.Member, status view.Diagnosis) int {
 	hasFailed := slices.ContainsFunc(status.Problems, func(f view.Finding) bool {
 		return f.Code == view.CannotAlert && f.Member == m.ID
 	})
@@ -36,7 +36,7 @@ func rateRisk(m view.Member, status view.Status) int {
 
 // countBetterSenders returns how many members get the chance to send the alert about an outage before this node. A
 // member of another release does not count, because it may lack that alert.
-func countBetterSenders(status view.Status) (count int) {
+func countBetterSenders(status view.Diagnosis) (count int) {
 	for _, m := range rankSenders(status) {
 		if m.ID == status.Self {
 			break

@@ -141,7 +141,7 @@ func (s *alertState) dueAt() (time.Time, bool) {
 func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
 
 // isOutdatedMove reports whether s is a move that the limit on repeats has held back, and this node no longer has the address.
-func (s *alertState) isOutdatedMove(status view.Status) bool {
+func (s *alertState) isOutdatedMove(status view.Diagnosis) bool {
 	isStillHere := func(a view.Address) bool {
 		return a.IP.String() == s.event.Subject && a.Holder == status.Self && !status.KnowsOnlyLastHolder(a)
 	}
@@ -149,7 +149,7 @@ func (s *alertState) isOutdatedMove(status view.Status) bool {
 }
 
 // takeAlert returns the alert for s and marks it as sent.
-func (s *alertState) takeAlert(now time.Time, status view.Status) alert {
+func (s *alertState) takeAlert(now time.Time, status view.Diagnosis) alert {
 	a := alert{
 		event: s.event, over: !s.active, since: s.since, until: s.changedAt, times: max(s.times, 1),
 		downSince: s.downSince, mayBeOlder: s.mayBeOlder, status: status,
@@ -181,7 +181,7 @@ func (s *alertState) takeAlert(now time.Time, status view.Status) alert {
 }
 
 // updateFacts takes what the alert says from status, because the details of a problem change without an event. It returns the reason.
-func (s *alertState) updateFacts(status view.Status) (reason string) {
+func (s *alertState) updateFacts(status view.Diagnosis) (reason string) {
 	s.statement = s.event.Reason
 	if isLeaderless(s.event) {
 		s.loss = status.JudgeAddressLoss(s.event.From == status.Self)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -20,7 +21,7 @@ const silentMembersDelay = 250 * time.Millisecond
 
 // completeLeaderlessView adds to own, the view of a node that knows no leader, what the other members, the cloud and
 // this machine say.
-func (s Survey) completeLeaderlessView(ctx context.Context, own *view.Status) {
+func (s Survey) completeLeaderlessView(ctx context.Context, own *diagnosis.Facts) {
 	// A daemon that has just started finds a leader in a moment, unless the other members are silent.
 	isStarting := s.IsStarting()
 	queries, endQueries := context.WithCancel(context.WithoutCancel(ctx))
@@ -40,10 +41,11 @@ func (s Survey) completeLeaderlessView(ctx context.Context, own *view.Status) {
 			}
 		})
 	}
-	views, errs := s.queryMembers(ctx, *own)
+	views, errs := s.queryMembers(ctx, own)
 	kept := own.AddOtherViews(views)
 	for i, err := range errs {
-		own.Members[i].Silence, own.Members[i].Refuses = describeNoAnswer(err), network.IsCertificateRejected(err)
+		facts := own.EditMember(own.Members[i].ID)
+		facts.Silence, facts.Refuses = describeNoAnswer(err), network.IsCertificateRejected(err)
 	}
 	endQueries()
 	search.Wait()
@@ -55,7 +57,7 @@ func (s Survey) completeLeaderlessView(ctx context.Context, own *view.Status) {
 	own.FailsNetworkTest = !hasNetwork && len(holders) == 0
 	own.AddLostHolders(holders)
 	if !isElecting && own.Others == nil {
-		own.LacksHolderProgram = s.Adviser.LacksHolderProgram(*own)
+		own.LacksHolderProgram = s.Adviser.LacksHolderProgram(own)
 		own.UseHints()
 	}
 	s.Adviser.AddFirewall(own)
@@ -67,12 +69,12 @@ func (s Survey) completeLeaderlessView(ctx context.Context, own *view.Status) {
 
 // queryMembers returns the own views of the other members in own that answer. errs has an element for each member,
 // which says why that member has not answered.
-func (s Survey) queryMembers(ctx context.Context, own view.Status) (views []view.Status, errs []error) {
+func (s Survey) queryMembers(ctx context.Context, own *diagnosis.Facts) (views []view.Status, errs []error) {
 	views, errs = make([]view.Status, len(own.Members)), make([]error, len(own.Members))
 	var all sync.WaitGroup
 	for i, m := range own.Members {
 		if m.ID != own.Self {
-			all.Go(func() { views[i], errs[i] = s.AskMember(ctx, m.RaftID, m.Address) })
+			all.Go(func() { views[i], errs[i] = s.AskMember(ctx, own.OfMember(m.ID).RaftID, m.Address) })
 		}
 	}
 	all.Wait()
@@ -89,7 +91,7 @@ func describeNoAnswer(err error) string {
 	case err == nil || errors.Is(err, syscall.ECONNREFUSED):
 		return ""
 	case errors.Is(err, context.DeadlineExceeded), network.TimedOut(err), errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return view.SilenceOfMachine
+		return diagnosis.SilenceOfMachine
 	}
 	return oneline.Of(err.Error())
 }

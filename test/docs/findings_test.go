@@ -13,14 +13,14 @@ import (
 
 // TestAllCodesHaveAMeaning: the table of meanings has each code of a finding.
 func TestAllCodesHaveAMeaning(t *testing.T) {
-	codes := regexp.MustCompile(`Code = "(\w+)"`).FindAllStringSubmatch(read(t, "../internal/view/codes.go"), -1)
+	codes := regexp.MustCompile(`Code = "(\w+)"`).FindAllStringSubmatch(read(t, "../internal/view/finding_codes.go"), -1)
 	for _, code := range codes {
 		if _, known := view.Meanings[view.Code(code[1])]; !known {
 			t.Errorf("view.Meanings lacks %s", code[1])
 		}
 	}
 	if len(codes) != len(view.Meanings) {
-		t.Errorf("codes.go has %d codes, and view.Meanings %d", len(codes), len(view.Meanings))
+		t.Errorf("finding_codes.go has %d codes, and view.Meanings %d", len(codes), len(view.Meanings))
 	}
 }
 
@@ -68,7 +68,7 @@ func TestQuotedLinesExist(t *testing.T) {
 
 // TestAllWaitsAreListed: findings.md has a row for each reason for which an address waits, and for no other.
 func TestAllWaitsAreListed(t *testing.T) {
-	_, waits, _ := strings.Cut(read(t, "../internal/view/wait.go"), "var waitEnds")
+	_, waits, _ := strings.Cut(read(t, "../internal/view/words_waits.go"), "var waitEnds")
 	waits, _, _ = strings.Cut(waits, "\n}\n")
 	var codes []string
 	for _, constant := range regexp.MustCompile(`(Reason\w+) Code = "(\w+)"`).FindAllStringSubmatch(read(t, "../fsm/reason.go"), -1) {

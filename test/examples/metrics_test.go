@@ -42,9 +42,9 @@ type scrapee struct {
 	name string
 }
 
-func (m scrapee) View() view.Status {
+func (m scrapee) View() view.Diagnosis {
 	now := time.Now()
-	return view.Status{
+	return view.Diagnosis{
 		Self: m.name, Raft: view.Raft{Leader: "lb1"}, Problems: []view.Finding{view.NewFinding(view.BridgeLines, "a fact").About("lb2")},
 		Members: []view.Member{
 			{ID: "lb1", State: view.StateMaster, Checks: []view.Check{{Name: "haproxy", Missing: []string{"api"}}}},

@@ -35,7 +35,7 @@ func (n *ownNetwork) giveAway(ip string) {
 	lb1.removeFirewallRules()
 	lb1.awaitStatus("lb1 leads, and sees the other machine", func(v view.Status) bool {
 		isElsewhere := func(a view.Address) bool { return a.IP.String() == ip && a.Instance != "" && a.Holder == "" }
-		return v.Leads() && slices.ContainsFunc(v.Addresses, isElsewhere)
+		return v.Raft.State == "Leader" && slices.ContainsFunc(v.Addresses, isElsewhere)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -124,7 +125,7 @@ func (m *machine) takeHookStates() (states []fsm.VRRP) {
 	return states
 }
 
-func hasProblem(s view.Status, code view.Code) bool {
+func hasProblem(s *diagnosis.Facts, code view.Code) bool {
 	return slices.ContainsFunc(s.Problems, func(f view.Finding) bool { return f.Code == code })
 }
 

@@ -94,7 +94,7 @@ var (
 		{"the clients of two addresses stay away", mailingTwoAddresses, func(s *site) {
 			s.loseClientsAtDrain()
 			s.advance(10 * time.Minute)
-			if found := listMissingClients(s.status()); len(found) != 2 {
+			if found := listMissingClients(s.status().Status); len(found) != 2 {
 				s.failf("want a warning for each address: %s", s.describe())
 			}
 			s.mustRequest(fsm.RequestUndrain, s.lb(1))
@@ -445,12 +445,14 @@ func (s *site) loseClientsAtDrain() {
 }
 
 func listMissingClients(status view.Status) []view.Finding {
-	return slices.DeleteFunc(status.Problems, func(f view.Finding) bool { return f.Code != view.ClientsMissing })
+	return slices.DeleteFunc(slices.Clone(status.Problems), func(f view.Finding) bool {
+		return f.Code != view.ClientsMissing
+	})
 }
 
 // wantNoMissingClients lets duration pass, and wants no warning about missing clients in that time.
 func (s *site) wantNoMissingClients(duration time.Duration) {
-	if s.await(duration, func() bool { return len(listMissingClients(s.status())) > 0 }) {
+	if s.await(duration, func() bool { return len(listMissingClients(s.status().Status)) > 0 }) {
 		s.failf("want no warning about missing clients: %s", s.describe())
 	}
 }
@@ -464,9 +466,9 @@ func (s *site) wantMissingClientsAfter(wait time.Duration, holder *machine) {
 
 // wantMissingClients wants the warning about holder, as another member gets it, and nothing worse.
 func (s *site) wantMissingClients(holder *machine) {
-	status := passAsJSON(s.status())
+	status := view.Diagnosis{Status: passAsJSON(s.status().Status)}
 	verdict, isSettled, outages := status.Verdict(), status.IsSettled(), status.ListOutageProblems()
-	found := listMissingClients(status.Clone())
+	found := listMissingClients(status.Status)
 	switch {
 	case len(found) != 1 || found[0].Member != holder.member.Name:
 		s.failf("want the warning about missing clients on %v: %s", holder, s.describe())

@@ -39,7 +39,7 @@ func recoverWithRecord(survivor *machine) {
 
 // inquire lets the record of m ask the cloud and the other members while m has no leader, as a daemon does.
 func (m *machine) inquire() {
-	go m.record.Inquire(m.t.Context(), m.survey.Status)
+	go m.record.Inquire(m.t.Context(), m.survey.CompleteOwnView)
 }
 
 func TestHistoryAfterRecover(t *testing.T) {

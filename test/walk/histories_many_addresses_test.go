@@ -50,7 +50,7 @@ var manyAddresses = []history{
 			s.lb(1).repair()
 		}
 		s.advance(3 * time.Second)
-		if lb1, _ := s.status().Member("lb1"); !lb1.Damped {
+		if !s.status().OfMember("lb1").Damped {
 			s.failf("lb1 is not damped: %s", s.describe())
 		}
 	}},

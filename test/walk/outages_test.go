@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
@@ -174,7 +174,7 @@ func (s *site) measureUnserved() (unserved time.Duration) {
 
 // canFailOver reports whether a balancer would serve, and a member with a majority could move the address there. status tells the
 // drained members. Unlike the judge's findRescuers, it asks no daemon, and knows that a member with a stalled disk cannot vote.
-func (s *site) canFailOver(status view.Status) bool {
+func (s *site) canFailOver(status *diagnosis.Facts) bool {
 	voters := slices.DeleteFunc(slices.Clone(s.machines), func(m *machine) bool { return m.daemon == nil || m.hasStalledDisk() })
 	canMove := func(leader *machine) bool {
 		heard := slices.DeleteFunc(slices.Clone(voters), func(m *machine) bool { return !leader.canReach(m) })

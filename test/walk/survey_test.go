@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/notify"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/survey"
@@ -29,7 +30,7 @@ func (p process) newSurvey(d host.Daemon, provider assigner.Provider) survey.Sur
 }
 
 // readStatus returns what `buoy status` on the machine gets from its daemon.
-func (m *machine) readStatus() view.Status { return passAsJSON(m.survey.Status(m.t.Context())) }
+func (m *machine) readStatus() view.Status { return passAsJSON(m.survey.Status(m.t.Context()).Status) }
 
 // surroundings are the survey.World and the survey.Adviser of a process.
 type surroundings struct {
@@ -43,7 +44,7 @@ func (s surroundings) askStatus(ctx context.Context, id, address string) (view.S
 	if err != nil {
 		return view.Status{}, err
 	}
-	return passAsJSON(peer.(host.Daemon).Status()), nil
+	return passAsJSON(peer.(host.Daemon).Status().Status), nil
 }
 
 func (s surroundings) FindInstance(ctx context.Context, ip netip.Addr) string {
@@ -79,15 +80,15 @@ func (s surroundings) HasNetwork(ctx context.Context) bool {
 }
 
 // AddFirewall adds nothing, because a simulated machine has no program that manages its firewall.
-func (surroundings) AddFirewall(*view.Status) {}
+func (surroundings) AddFirewall(*diagnosis.Facts) {}
 
-func (surroundings) AddRescueCommands(own *view.Status, _ bool) {
+func (surroundings) AddRescueCommands(own *diagnosis.Facts, _ bool) {
 	recovery := []string{"sudo systemctl stop buoy", "sudo -u buoy buoy recover", "sudo systemctl start buoy"}
 	own.Recovery = remedy.Advice{Text: strings.Join(recovery, "\n"), Commands: recovery}
 	own.AssignCommand = "sudo buoy assign"
 }
 
-func (surroundings) LacksHolderProgram(view.Status) bool { return false }
+func (surroundings) LacksHolderProgram(*diagnosis.Facts) bool { return false }
 
 // alertCluster is the notify.Cluster of one daemon.
 type alertCluster struct {
@@ -96,17 +97,18 @@ type alertCluster struct {
 }
 
 // View returns the node's own view.
-func (c *alertCluster) View() view.Status { return c.OwnView() }
+func (c *alertCluster) View() view.Diagnosis { return c.OwnView().Diagnosis }
 
 // AskMember passes request to the alerts of another member, over the private network.
 func (c *alertCluster) AskMember(
 	ctx context.Context, member view.Member, request notify.Request,
 ) (answer notify.Answer, err error) {
-	known, isMember := c.View().Member(member.ID)
+	own := c.OwnView()
+	known, isMember := own.Member(member.ID)
 	if !isMember {
 		return answer, fmt.Errorf("%s is not in this node's log yet", member.ID)
 	}
-	if _, err := c.process.dial(ctx, known.RaftID, known.Address); err != nil {
+	if _, err := c.process.dial(ctx, own.OfMember(known.ID).RaftID, known.Address); err != nil {
 		return answer, err
 	}
 	var alerts *notify.Alerts

@@ -13,6 +13,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -25,7 +26,7 @@ type machineAdviser struct {
 }
 
 // AddFirewall implements survey.Adviser.
-func (a machineAdviser) AddFirewall(own *view.Status) {
+func (a machineAdviser) AddFirewall(own *diagnosis.Facts) {
 	at, _ := netip.ParseAddrPort(own.Node.Address) // Package config has checked the address.
 	firewall := hostcheck.FindFirewall()
 	own.OpenPort = firewall.AdviseToOpen(at.Port(), listClientPorts(a.node))
@@ -43,7 +44,7 @@ func listClientPorts(node *cluster.Node) []uint16 {
 }
 
 // AddRescueCommands implements survey.Adviser.
-func (a machineAdviser) AddRescueCommands(own *view.Status, isElecting bool) {
+func (a machineAdviser) AddRescueCommands(own *diagnosis.Facts, isElecting bool) {
 	config, shell := os.Getenv("BUOY_CONFIG"), detectShellEnv()
 	own.Recovery = adviseRecoveryCommands(os.Args, config, shell)
 	if own.Node.Provider == wiring.DigitalOcean {
@@ -55,7 +56,7 @@ func (a machineAdviser) AddRescueCommands(own *view.Status, isElecting bool) {
 }
 
 // LacksHolderProgram implements survey.Adviser. A witness does not know the balancers' programs.
-func (a machineAdviser) LacksHolderProgram(own view.Status) bool {
+func (a machineAdviser) LacksHolderProgram(own *diagnosis.Facts) bool {
 	if command := a.config().Provider.Command; command != nil {
 		return len(command.Holder) == 0
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/buoy-lb/buoy/internal/api"
 	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/network"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -29,10 +30,10 @@ const (
 
 // connectionTester finds out whether this node can open new connections to the other members.
 type connectionTester struct {
-	status func(context.Context) view.Status // the leader's view, if it answers
+	status func(context.Context) view.Diagnosis // the leader's view, if it answers
 	dial   api.Dialer
 	// ownView returns this node's own view, which has the members' raft IDs.
-	ownView func() view.Status
+	ownView func() *diagnosis.Facts
 }
 
 // newConnectionCheck returns the host check that runs c periodically, and after each signal on wake.
@@ -47,7 +48,7 @@ func (c connectionTester) findFaults(ctx context.Context) (found []view.Finding)
 	var tests sync.WaitGroup
 	for i, m := range own.Members {
 		if m.ID != own.Self && isKnownToBeUp(before, m.ID) {
-			tests.Go(func() { failures[i] = c.connect(ctx, m) })
+			tests.Go(func() { failures[i] = c.connect(ctx, m.Address, own.OfMember(m.ID).RaftID) })
 		}
 	}
 	tests.Wait()
@@ -60,20 +61,21 @@ func (c connectionTester) findFaults(ctx context.Context) (found []view.Finding)
 		case err == nil, !isKnownToBeUp(after, m.ID):
 			continue
 		case isBlocked(err):
-			found = append(found, view.ClosedPortFinding(own.Self, m))
+			found = append(found, diagnosis.ClosedPortFinding(own.Self, m))
 		default:
-			found = append(found, view.FailedHandshakeFinding(own.Self, m, err))
+			found = append(found, diagnosis.FailedHandshakeFinding(own.Self, m, err))
 		}
 	}
 	return found
 }
 
-// connect opens a connection to m, with the TLS handshake, and closes it again. It returns the error of the last attempt.
-func (c connectionTester) connect(ctx context.Context, m view.Member) error {
+// connect opens a connection to the member id at address, with the TLS handshake, and closes it again. It returns the
+// error of the last attempt.
+func (c connectionTester) connect(ctx context.Context, address, id string) error {
 	for attempt := 1; ; attempt++ {
 		end := time.Now().Add(connectionAttemptTime)
 		limited, cancel := context.WithDeadline(ctx, end)
-		conn, err := c.dial(limited, m.Address, m.RaftID)
+		conn, err := c.dial(limited, address, id)
 		cancel()
 		if err == nil {
 			_ = conn.Close() // The test has passed already.
@@ -86,7 +88,7 @@ func (c connectionTester) connect(ctx context.Context, m view.Member) error {
 }
 
 // isKnownToBeUp reports whether the member called name leads, or answers the leader and has not just returned.
-func isKnownToBeUp(s view.Status, name string) bool {
+func isKnownToBeUp(s view.Diagnosis, name string) bool {
 	switch {
 	case s.Raft.Leader == name:
 		return true
@@ -98,7 +100,7 @@ func isKnownToBeUp(s view.Status, name string) bool {
 }
 
 // lacksLeaderView reports whether this node has a leader, but could not ask it for its view.
-func lacksLeaderView(s view.Status) bool {
+func lacksLeaderView(s view.Diagnosis) bool {
 	return slices.ContainsFunc(s.Problems, func(f view.Finding) bool { return f.Code == view.OwnView })
 }
 

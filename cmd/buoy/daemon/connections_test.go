@@ -35,7 +35,7 @@ func TestNewConnections(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			status, attempts := viewtest.Status(time.Now()), 0
 			tester := connectionTester{
-				ownView: status.Clone, status: func(context.Context) view.Status { return status.Clone() },
+				ownView: status.Clone, status: func(context.Context) view.Diagnosis { return status.Clone().Diagnosis },
 				dial: func(_ context.Context, _, id string) (net.Conn, error) {
 					if id != "lb2-x" {
 						t.Errorf("%s: %s is tested", name, id)

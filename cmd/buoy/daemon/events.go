@@ -10,8 +10,8 @@ import (
 	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/notify"
-	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // publishEvent passes an event to the metrics, the hooks and the alerts. None of them blocks.
@@ -48,11 +48,11 @@ func estimateLastStop(dataDir string) (by time.Time) {
 func (p *parts) stopEvent() (e fsm.Event, ok bool) {
 	s := p.node.Status()
 	own, _ := s.Own()
-	return newRoleEvent(s, fsm.VRRPStop, "the daemon stops"), own.Report.State != fsm.Restarting
+	return newRoleEvent(s, fsm.VRRPStop, "the daemon stops"), s.OfMember(own.ID).Report.State != fsm.Restarting
 }
 
 // newRoleEvent returns the event that the node with the status s has entered state.
-func newRoleEvent(s view.Status, state fsm.VRRP, reason string) fsm.Event {
+func newRoleEvent(s *diagnosis.Facts, state fsm.VRRP, reason string) fsm.Event {
 	own, _ := s.Own()
 	return fsm.Event{
 		Kind: fsm.EventRole, State: state, Term: s.Raft.Term, Reason: reason, Leader: s.Raft.Leader,
@@ -73,7 +73,7 @@ const testReason = "an operator asked for a test"
 
 // TestAlerts sends an alert to each target, and then names the members that have none.
 func (t notifyTester) TestAlerts(ctx context.Context, report func(string)) error {
-	if advice := hostcheck.AdviseOnAlerts(t.node.Status()); advice != "" {
+	if advice := hostcheck.AdviseOnAlerts(t.node.Status().Status); advice != "" {
 		defer report("\n" + advice)
 	}
 	return t.alerts.Test(ctx, t.id, newRoleEvent(t.node.Status(), "", testReason), report)

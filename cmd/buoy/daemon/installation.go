@@ -32,7 +32,7 @@ const (
 // use.
 type installationWatcher struct {
 	config func() *config.Config
-	status func(context.Context) view.Status // the leader's view, if it answers
+	status func(context.Context) view.Diagnosis // the leader's view, if it answers
 	checks func() []healthcheck.Status
 	bridge *bridgeState
 	// leaderUnreached gets a signal when the leader could not be asked, so that its port is tested at once.
@@ -71,7 +71,7 @@ func (w *installationWatcher) findFaults(ctx context.Context) []view.Finding {
 	process, cause := findHAProxyState(w.checks())
 	in := hostcheck.Installation{
 		Config: cfg, LocalAddrs: localAddrs, HAProxy: w.readHAProxy(process), Cause: cause,
-		Balancers: hostcheck.Balancers(status), BridgeInUse: status.BridgeInUse(),
+		Balancers: hostcheck.Balancers(status.Status), BridgeInUse: status.BridgeInUse(),
 	}
 	// When HAProxy has died, even while its file was parsed, the failover needs the ports that it had.
 	if now, _ := findHAProxyState(w.checks()); process != 0 && process == now {

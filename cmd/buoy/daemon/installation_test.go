@@ -50,7 +50,8 @@ func watchSite(t *testing.T, size int) *watchedSite {
 	}
 	cfg := &config.Config{Node: config.Node{ID: "lb1", Advertise: at}, FloatingIPs: []netip.Addr{at.Addr()}}
 	s.installationWatcher = installationWatcher{
-		config: func() *config.Config { return cfg }, status: func(context.Context) view.Status { return view.Status{} },
+		config:      func() *config.Config { return cfg },
+		status:      func(context.Context) view.Diagnosis { return view.Diagnosis{} },
 		checks:      func() []healthcheck.Status { return []healthcheck.Status{{Process: s.process}} },
 		reportPorts: func(ports *fsm.ClientPorts) { s.reported = append(s.reported, ports) },
 		monitor:     &monitorTracker{log: hclog.NewNullLogger()}, sites: new(wiring.HAProxySites), hasRead: func() {},

@@ -72,8 +72,8 @@ func TestIdleReadersAreClosed(t *testing.T) {
 // healthy is a node without a cluster.
 type healthy struct{}
 
-func (healthy) Status(context.Context) view.Status                  { return view.Status{} }
-func (healthy) View() view.Status                                   { return view.Status{} }
+func (healthy) Status(context.Context) view.Diagnosis               { return view.Diagnosis{} }
+func (healthy) View() view.Diagnosis                                { return view.Diagnosis{} }
 func (healthy) OwnFaults() []view.Fault                             { return nil }
 func (healthy) Timeline(context.Context, view.Status) view.Timeline { return view.Timeline{} }
 func (healthy) History() []view.Transition                          { return nil }

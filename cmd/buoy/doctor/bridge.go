@@ -103,8 +103,6 @@ func (d *doctor) probeRelay(ctx context.Context, m view.Member, port uint16) Fin
 		return newOK(check, "clients can be relayed to %s at %s", m.ID, at)
 	case !m.Eligible: // HAProxy on that member may be down.
 		return newSkipped(check, fmt.Sprintf("clients cannot be relayed to %s now: %s", m.ID, m.Reason))
-	case errors.Is(err, syscall.ECONNREFUSED) && m.LacksPort(port):
-		return newSkipped(check, fmt.Sprintf("clients of port %d cannot be relayed to %s, which does not serve that port", port, m.ID))
 	case errors.Is(err, bridge.ErrNoHeader):
 		return newWarning(check, fmt.Sprintf(`run "sudo buoy setup --bridge" on %s`, m.ID),
 			"HAProxy on %s does not expect the PROXY protocol from this machine at %s", m.ID, at)

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
-	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
@@ -108,7 +107,7 @@ func TestBridge(t *testing.T) {
 // TestBridgeInUse: the other balancers are tested only if this machine uses the bridge.
 func TestBridgeInUse(t *testing.T) {
 	closed := testutil.FreePort(t).Port()
-	d, lb2 := bridgeDoctor(t, elsewhere, closed)
+	d, _ := bridgeDoctor(t, elsewhere, closed)
 	d.write(t, "proc/1/cmdline", "/usr/bin/buoy\x00run\x00")
 	d.write(t, "proc/2/cmdline", "") // a thread of the kernel
 	d.write(t, "proc/3/cmdline", "vi\x00bridge\x00")
@@ -121,8 +120,6 @@ func TestBridgeInUse(t *testing.T) {
 	d.wantBridge(t, down, refused, "warning the bridge on lb1 is enabled, but does not run")
 	d.write(t, "proc/5/cmdline", "/usr/bin/buoy\x00bridge\x00")
 	d.wantBridge(t, down, refused)
-	lb2.Report.ClientPorts = &fsm.ClientPorts{}
-	d.wantBridge(t, down, fmt.Sprintf("skipped clients of port %d cannot be relayed to lb2, which does not serve that port", closed))
 	d.Config.Ports = nil
 	d.wantBridge(t, "warning ports: missing")
 }

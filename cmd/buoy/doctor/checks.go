@@ -20,6 +20,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/healthcheck"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/program"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -115,7 +116,7 @@ const adviceReadJournal = `; if that fails, "sudo journalctl -u haproxy" says wh
 // explainHAProxyFailure returns the finding for a failed check of HAProxy, in the words of `buoy status`. Where the
 // status only refers the operator to the doctor, the finding has a specific remedy.
 func (d *doctor) explainHAProxyFailure(c config.Check, r healthcheck.Result) Finding {
-	shared := view.DescribeCheck(d.Config.Node.ID, fsm.Check{Name: c.Name, Cause: r.Cause, Output: r.Output})
+	shared := diagnosis.DescribeCheck(d.Config.Node.ID, fsm.Check{Name: c.Name, Cause: r.Cause, Output: r.Output})
 	f := d.convertFinding("check "+c.Name, shared)
 	if f.Repair == view.RepairStartHAProxy || f.Repair == view.RepairRestartHAProxy {
 		f.Remedy += adviceReadJournal

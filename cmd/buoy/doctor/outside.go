@@ -11,6 +11,7 @@ import (
 	"github.com/buoy-lb/buoy/assigner/clouds"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -108,7 +109,7 @@ func adviseOnProbes(cloud clouds.Cloud, public []string) string {
 	case len(public) == 0:
 		return "give the balancers public addresses of their own, from which they can probe each other"
 	case cloud.ReplacesPublicAddress:
-		return view.AdviceOnChangingAddresses
+		return diagnosis.AdviceOnChangingAddresses
 	}
 	return "in the firewalls of all balancers, let " + strings.Join(public, ", ") + " connect to the ports of your site"
 }

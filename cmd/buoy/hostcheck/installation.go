@@ -82,7 +82,7 @@ func StoppedBridge(member string) view.Finding {
 
 // FindForgottenKeepalived returns a finding if keepalived would compete with buoy for a floating IP on the machine of member, now or
 // after a reboot. During a pause, keepalived may be in charge, and only a member with a leader knows of a pause. root is "" except in tests.
-func FindForgottenKeepalived(root, member string, status view.Status) []view.Finding {
+func FindForgottenKeepalived(root, member string, status view.Diagnosis) []view.Finding {
 	if status.Paused != nil || status.Raft.Leader == "" || status.ReplaysLog {
 		return nil
 	}

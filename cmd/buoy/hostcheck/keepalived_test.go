@@ -41,7 +41,7 @@ func TestFindForgottenKeepalived(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		status := view.Status{Addresses: []view.Address{{IP: netip.MustParseAddr("10.0.0.100")}, {IP: netip.MustParseAddr("fd00::100")}}}
+		status := view.Diagnosis{Addresses: []view.Address{{IP: netip.MustParseAddr("10.0.0.100")}, {IP: netip.MustParseAddr("fd00::100")}}}
 		if !test.lacksLeader {
 			status.Raft.Leader = "lb1"
 		}
@@ -76,7 +76,7 @@ func TestWarningIfOnlyTheListHasTheAddress(t *testing.T) {
 		if err := os.Chtimes(root+vrrp.ListPath, time.Time{}, time.Now().Add(time.Minute)); err != nil {
 			t.Fatal(err)
 		}
-		status := view.Status{Addresses: []view.Address{{IP: netip.MustParseAddr("10.0.0.100")}}}
+		status := view.Diagnosis{Addresses: []view.Address{{IP: netip.MustParseAddr("10.0.0.100")}}}
 		status.Raft.Leader = "lb1"
 		found := FindForgottenKeepalived(root, "lb1", status)
 		if len(found) != 1 || !slices.Equal(found[0].Commands, want) {

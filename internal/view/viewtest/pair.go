@@ -3,12 +3,12 @@ package viewtest
 import (
 	"time"
 
-	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 )
 
 // Pair returns the leader's view of a healthy pair: lb1 has the address, and lb2 has the vote. The caller may change the result,
 // and must then call Complete.
-func Pair(now time.Time) view.Status {
+func Pair(now time.Time) *diagnosis.Facts {
 	s := newHealthyStatus(now, "cloud")
 	s.Pair, s.Members, s.Backends = true, s.Members[:2], nil
 	s.Members[0].Voter = false

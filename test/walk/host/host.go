@@ -15,6 +15,7 @@ import (
 	"github.com/buoy-lb/buoy/cluster/outside"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -39,7 +40,7 @@ type (
 	Report         = fsm.Report
 	Request        = fsm.Request
 	RequestKind    = fsm.RequestKind
-	Status         = view.Status
+	Status         = *diagnosis.Facts
 	Transitions    = []fsm.Transition
 )
 

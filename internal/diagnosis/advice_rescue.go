@@ -1,0 +1,172 @@
+package diagnosis
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/view"
+)
+
+// This file has the remedy of view.NoLeader. Besides the return of a member, there are two ways out of a lost majority,
+// and each continues that remedy: moving or adding the addresses by hand, and `buoy recover`.
+
+// adviseOnNoLeader returns what to do if there is no quorum without the missing voters.
+func (s *Facts) adviseOnNoLeader(missing []string) remedy.Advice {
+	if s.seemsIsolated() {
+		return adviceRepairNetwork
+	}
+	which := view.JoinNames(missing, "and")
+	if needed := s.Raft.Quorum - s.CountAnsweringVoters(); needed == 1 {
+		which = view.JoinNames(missing, "or")
+	}
+	const format = "bring back %s. If the machine is up, and no firewall blocks it, start buoy there: %s"
+	advice := remedy.Advise(format, which, commandStartBuoy)
+	isAlone := s.CountAnsweringVoters() == 1
+	if s.Pair { // This node may have no vote.
+		isAlone = s.PartnerOf(s.Self).State == view.StateUnreachable
+	}
+	if own, _ := s.Own(); own.Address != s.Node.Address && isAlone {
+		return advice.Append(". If the others have new addresses like this machine, " +
+			"write them into peers in buoy.yaml here, and restart buoy")
+	}
+	return advice.Append("%s%s", s.adviseOnManualMove(), s.adviseOnRecovery())
+}
+
+// adviseOnManualMove returns how to move the addresses whose holders do not serve. It is empty if no member could serve
+// them.
+func (s *Facts) adviseOnManualMove() (advice remedy.Advice) {
+	if s.OnOwnNetwork() {
+		return s.adviseOnManualAddress()
+	}
+	planned := slices.Clone(s.Addresses)
+	for i, ip := range s.Addresses {
+		// A holder that refuses this node is running, and its cluster would undo the move.
+		if holder, isMember := s.Member(ip.Holder); isMember && (!holder.ClientsFail || s.OfMember(holder.ID).Refuses) {
+			continue
+		}
+		target, found := s.findManualTarget(ip, planned)
+		if !found {
+			continue
+		}
+		planned[i].Holder = target.ID
+		advice = advice.Append(". To serve the clients now, point %s at %s in the cloud's console", ip.IP, target.ID)
+		if target.ID == s.Self && s.AssignCommand != "" {
+			advice = advice.Append(", or run: %s", remedy.Commandf("%s %s %s", s.AssignCommand, ip.IP, target.Instance))
+		}
+	}
+	return advice
+}
+
+// findManualTarget returns a balancer that answers, serves, and has room for ip beside the planned addresses. It
+// prefers this node.
+func (s *Facts) findManualTarget(ip view.Address, planned []view.Address) (view.Member, bool) {
+	own, _ := s.Own()
+	for _, m := range slices.Concat([]view.Member{own}, s.Members) {
+		held := 0
+		for _, a := range planned {
+			if a.Holder == m.ID && a.IP.Is4() == ip.IP.Is4() {
+				held++
+			}
+		}
+		hasRoom := s.MaxPerInstance == 0 || held < s.MaxPerInstance
+		if m.ID != "" && m.State != view.StateWitness && !m.CannotServe() && hasRoom {
+			return m, true
+		}
+	}
+	return view.Member{}, false
+}
+
+// adviseOnManualAddress returns how to add the addresses that no machine is known to have, or what may remain to be
+// done afterwards. It offers the step only if this node serves, and buoy could take all of them over later.
+func (s *Facts) adviseOnManualAddress() remedy.Advice {
+	var missing []netip.Addr
+	for _, ip := range s.Addresses {
+		if !ip.Kept {
+			missing = append(missing, ip.IP)
+		}
+	}
+	if len(missing) == 0 && slices.ContainsFunc(s.Addresses, s.IsManual) {
+		return remedy.Advise(". If clients do not follow the address, clear its ARP or neighbour entry on the router")
+	}
+	own, _ := s.Own()
+	isUnaddable := func(ip netip.Addr) bool { return s.AddableIPs[ip] == "" }
+	if len(missing) == 0 || own.CannotServe() || slices.ContainsFunc(missing, isUnaddable) {
+		return remedy.Advice{}
+	}
+	which := "the addresses, and then add them"
+	if len(missing) == 1 {
+		which = missing[0].String() + ", and then add it"
+	}
+	const format = ". To serve the clients now, make sure that no other machine answers for %s on %s: %s"
+	return remedy.Advise(format, which, s.Self, formatAddCommand(missing, s.AddableIPs))
+}
+
+// formatAddCommand returns the shell command that adds ips to their interfaces. An IPv6 address is deprecated, like
+// that of a claim, so that the machine's own connections do not start from it.
+func formatAddCommand(ips []netip.Addr, interfaces map[netip.Addr]string) remedy.Command {
+	prefixes := map[string][]string{} // by the options that follow the address
+	for _, ip := range ips {
+		options := "dev " + interfaces[ip]
+		if ip.Is6() {
+			options += " preferred_lft 0"
+		}
+		prefixes[options] = append(prefixes[options], netip.PrefixFrom(ip, ip.BitLen()).String())
+	}
+	var commands []string
+	for _, options := range slices.Sorted(maps.Keys(prefixes)) {
+		if list := prefixes[options]; len(list) == 1 {
+			commands = append(commands, fmt.Sprintf("sudo ip address add %s %s", list[0], options))
+		} else {
+			const loop = "for ip in %s; do sudo ip address add $ip %s; done"
+			commands = append(commands, fmt.Sprintf(loop, strings.Join(list, " "), options))
+		}
+	}
+	return remedy.Command(strings.Join(commands, "; "))
+}
+
+// adviseOnRecovery returns how to recover if the missing members are lost for good. It is empty if a missing member is
+// known to run, because `buoy recover` would refuse. It is also empty on a witness, which could serve nobody
+// afterwards.
+func (s *Facts) adviseOnRecovery() remedy.Advice {
+	runs := func(m view.Member) bool {
+		facts := s.OfMember(m.ID)
+		return facts.Refuses || (facts.mayServe() && facts.Comparison.HolderServes)
+	}
+	own, _ := s.Own()
+	if s.Recovery.Text == "" || own.State == view.StateWitness || slices.ContainsFunc(s.Members, runs) {
+		return remedy.Advice{}
+	}
+	isRescued := func(ip view.Address) bool { return s.wasMovedByHand(ip) || s.IsManual(ip) }
+	if slices.ContainsFunc(s.Addresses, isRescued) { // There is time to read about the risk.
+		return remedy.Advise(". If the rest of the cluster is gone for good, " +
+			"read /usr/share/doc/buoy/docs/membership.md#after-the-majority-was-lost")
+	}
+	var survivors []string
+	for _, m := range s.Members {
+		if m.ID != s.Self && m.State != view.StateUnreachable {
+			survivors = append(survivors, m.ID)
+		}
+	}
+	first := ""
+	if len(survivors) > 0 {
+		first = "stop buoy on " + view.JoinNames(survivors, "and") + ", then "
+	}
+	const format = ".\nOnly if the rest of the cluster is gone for good, not just isolated, %srecover it here%s:\n%s"
+	return remedy.Advise(format, first, s.describePriceOfRecovery(), s.Recovery)
+}
+
+// describePriceOfRecovery returns the sentence, after a full stop, on what the stop before `buoy recover` does to a
+// kept address. It is "" if the stop does no harm.
+func (s *Facts) describePriceOfRecovery() string {
+	switch _, isKept := s.findKeepingMember(); {
+	case !isKept:
+		return ""
+	case s.Paused != nil:
+		return ". Unless keepalived has the address, the site is down from the stop until you end the pause"
+	}
+	return ". The site is down from the stop until buoy runs again"
+}

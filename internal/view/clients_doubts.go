@@ -1,0 +1,50 @@
+package view
+
+import (
+	"slices"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
+
+// mayServeDespite reports whether clients may be served although the status has this problem. It needs only what is
+// sent as JSON.
+func (s Status) mayServeDespite(problem Finding) bool {
+	member, _ := s.Member(problem.Member)
+	switch {
+	case s.mayBeOutOfDate(), s.HasAddress(problem.Address, Address.IsOnlyLastSeen):
+		return true
+	case s.HasAddress(problem.Address, s.IsDuplicate):
+		return true
+	case problem.Code == Unheld && member.State == StateWitness: // A witness cannot look where the address is.
+		hasLostItsBalancers := !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Role != fsm.RoleWitness })
+		return hasLostItsBalancers || slices.ContainsFunc(s.Members, s.mayHoldWithoutCluster)
+	case problem.Code == Unheld && problem.Cause == CauseNoAddress(problem.Address):
+		// The token may belong to another account, so only the probes can tell that the address is gone.
+		return !s.HasAddress(problem.Address, func(ip Address) bool { return ip.CutOff != "" })
+	case problem.Code != HolderDown && problem.Code != NoServer, member.PortFails:
+		return false
+	case member.State == StateUnreachable: // Even after a clean stop of its daemon, the machine may only be cut off.
+		return s.mayHoldWithoutCluster(member)
+	}
+	return member.MayListen || member.failsOnlyMonitorURL()
+}
+
+// mayBeOutOfDate reports whether the other members may have repaired a fault without this node's knowledge.
+func (s Status) mayBeOutOfDate() bool {
+	return slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == OwnView || f.Code == NoNetwork })
+}
+
+// mayHoldWithoutCluster reports whether an address may stay at m while m does not lead, or hears no other member. A
+// cloud leaves the address where it is. During a pause, keepalived may be in charge of it.
+func (s Status) mayHoldWithoutCluster(m Member) bool {
+	return !s.OnOwnNetwork() || m.KeepsAddresses || s.Paused != nil
+}
+
+// failsOnlyMonitorURL reports whether HAProxy runs on m, and fails its check only at the monitor URL. A deployment
+// that removes the URL's bind line has that effect, and the finding about haproxy.cfg takes up to 20 s.
+func (m Member) failsOnlyMonitorURL() bool {
+	failsWith := func(causes ...string) bool {
+		return slices.ContainsFunc(m.Checks, func(c Check) bool { return !c.OK && slices.Contains(causes, c.Cause) })
+	}
+	return failsWith(fsm.CauseDataPath) && !failsWith(fsm.CauseGone, fsm.CauseHung, fsm.CauseStopping)
+}
