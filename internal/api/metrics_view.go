@@ -130,10 +130,8 @@ func (m metricWriter) writeCluster(s view.Diagnosis) {
 	}
 	m.writeGauge("eligible_members", "Number of members that are eligible to hold the floating IPs, including the holder.", float64(eligible))
 	m.writeGauge("spare_voters", "Number of voters that can fail while a leader can still be elected.", float64(s.Raft.Tolerates))
-	for _, ip := range s.Addresses {
-		holder, ok := s.Member(ip.Holder)
-		here := slices.Contains([]view.AddressState{view.AddressClaimed, view.AddressUnverified, view.AddressPaused}, ip.State)
-		held := here && ok && (!holder.CannotServe() || slices.Contains(s.MayServe, holder.ID) || ip.IsOnStoppedHolder()) && ip.CutOff == ""
+	for _, ip := range s.JudgeClients().Addresses {
+		held := s.IsHeld(ip)
 		m.writeBool("address_held", "Whether a member that can serve has the floating IP, according to the cloud's last answer.", held, "ip", ip.IP.String())
 		if ip.VerifiedAt != nil {
 			m.writeGauge("address_verified_timestamp_seconds", "When the cloud last confirmed the holder of the floating IP.", float64(ip.VerifiedAt.UnixMilli())/1000, "ip", ip.IP.String())

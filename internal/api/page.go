@@ -65,7 +65,7 @@ func (c *statusCache) servePage(w http.ResponseWriter, r *http.Request) {
 		writeText(w, false, "", loopHangs)
 		return
 	}
-	current := page{c.currentSnapshot(r.Context())}
+	current := c.currentSnapshot(r.Context())
 	h, tag := w.Header(), `W/"`+current.ID+`"` // The tag is weak, because the times on the page change without it.
 	h.Set("Cache-Control", "no-store")
 	h.Set("ETag", tag)
@@ -75,7 +75,7 @@ func (c *statusCache) servePage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var body bytes.Buffer
-	if err := pageTemplate.Execute(&body, current); err != nil {
+	if err := pageTemplate.Execute(&body, newPage(current)); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"html/template"
+	"net/netip"
 	"net/url"
 	"slices"
 
@@ -10,27 +11,32 @@ import (
 )
 
 // page is the data of page.html.
-type page struct{ snapshot }
+type page struct {
+	snapshot
+	// ShownHealth colours the page. addressHealths has the colour that each address gets because of its clients.
+	ShownHealth    view.Health
+	addressHealths map[netip.Addr]view.Health
+}
 
-// ShownHealth returns the health that colours the page. During an election the verdict may be in doubt before there is
-// any finding.
-func (p page) ShownHealth() view.Health {
-	if p.Health == view.HealthOK && !p.SaysServed() {
-		return view.HealthWarning
+func newPage(s snapshot) page {
+	clients := s.JudgeClients()
+	p := page{snapshot: s, ShownHealth: clients.PageHealth(), addressHealths: map[netip.Addr]view.Health{}}
+	for _, a := range clients.Addresses {
+		p.addressHealths[a.IP] = a.PageHealth()
 	}
-	return p.Health
+	return p
 }
 
 // Title returns the verdict if anything is wrong, and otherwise where the addresses are.
 func (p page) Title() string {
-	if p.ShownHealth() != view.HealthOK {
+	if p.ShownHealth != view.HealthOK {
 		return p.Verdict()
 	}
 	return p.Headline()
 }
 
 // FormatTime returns the time of the status, with the name of the time zone that the whole page uses.
-func (p page) FormatTime() string { return formatClock(p.Time) + p.Time.Local().Format(" MST") }
+func (s snapshot) FormatTime() string { return formatClock(s.Time) + s.Time.Local().Format(" MST") }
 
 // formatIcon returns the tab's icon for health as a URL. An unknown health gets a grey icon.
 func formatIcon(health view.Health) template.URL {
@@ -51,7 +57,7 @@ func formatIcon(health view.Health) template.URL {
 }
 
 // Listed reports whether the page says where each address is, because the title does not, or findings follow the title.
-func (p page) Listed() bool { return len(p.Addresses) > 1 || p.ShownHealth() != view.HealthOK }
+func (p page) Listed() bool { return len(p.Addresses) > 1 || p.ShownHealth != view.HealthOK }
 
 // Sorted returns the members, with the holders of addresses first.
 func (p page) Sorted() []view.Member {

@@ -28,7 +28,7 @@ var abilityMarks = map[placement.Ability]mark{
 func (p page) MemberMark(m view.Member) mark {
 	holdsFailingAddress := slices.ContainsFunc(p.Addresses, func(ip view.Address) bool { return ip.Holder == m.ID && p.AddressMark(ip) == markFailing })
 	holdsDoubtfulAddress := slices.ContainsFunc(p.Addresses, func(ip view.Address) bool {
-		return ip.Holder == m.ID && p.isInDoubt(ip)
+		return ip.Holder == m.ID && p.addressHealths[ip.IP] != view.HealthOK
 	})
 	hasFinding := slices.ContainsFunc(p.Problems, func(f view.Finding) bool { return f.Member == m.ID })
 	lacksBackend := p.Backends != nil &&
@@ -50,28 +50,15 @@ func (p page) MemberMark(m view.Member) mark {
 
 // AddressMark returns the health of ip. A finding that affects clients and names no address counts for all addresses.
 func (p page) AddressMark(ip view.Address) mark {
-	affectsClients := func(f view.Finding) bool {
-		return f.Health == view.HealthDegraded && (f.Address == ip.IP || !f.Address.IsValid())
-	}
-	switch {
-	case slices.ContainsFunc(p.Problems, affectsClients):
+	switch health := p.addressHealths[ip.IP]; {
+	case health == view.HealthDegraded:
 		return markFailing
-	case p.isInDoubt(ip):
+	case health == view.HealthWarning:
 		return markWarning
 	case ip.State != view.AddressClaimed, slices.ContainsFunc(p.Problems, func(f view.Finding) bool { return f.Address == ip.IP }):
 		return markWarning
 	}
 	return markHealthy
-}
-
-// isInDoubt reports whether the verdict is a bad one, and may be about ip. It is about all addresses unless its
-// findings name others.
-func (p page) isInDoubt(ip view.Address) bool {
-	harmful := slices.DeleteFunc(slices.Clone(p.Problems), func(f view.Finding) bool {
-		return f.Health != view.HealthDegraded && !f.IsUncertain
-	})
-	mayConcernIP := func(f view.Finding) bool { return f.Address == ip.IP || !f.Address.IsValid() }
-	return !p.SaysServed() && (len(harmful) == 0 || slices.ContainsFunc(harmful, mayConcernIP))
 }
 
 // VotersMark returns whether there is a quorum, and whether it would survive another failure. A pair has only one voter, and is

@@ -16,14 +16,9 @@ type lastVerdict struct {
 	lookedAt   time.Time
 }
 
-// recordLook records the verdict in status. The verdict of a node that cannot ask its leader does not count as good,
-// because that node's own view may be wrong for any time.
+// recordLook records the verdict in status.
 func (v *lastVerdict) recordLook(now time.Time, status view.Diagnosis) {
-	saysServed := status.SaysServed() && len(status.ListOutageProblems()) == 0
-	if status.Electing() { // The node knows less than before, so an election ends no outage.
-		saysServed = saysServed && v.saysServed
-	}
-	v.saysServed, v.lookedAt = saysServed, now
+	v.saysServed, v.lookedAt = status.AreClientsServed(v.saysServed), now
 }
 
 // AreClientsServed reports whether the last look at the verdict has shown that clients are served, or seem to be.

@@ -1,153 +1,135 @@
 package view
 
-import (
-	"cmp"
-	"net/netip"
-	"slices"
-)
+import "slices"
 
-// OutageCause identifies a problem for which clients are not served, or may not be. It leaves out the member, so that
-// it stays the same if the problem follows the address.
-type OutageCause struct {
-	Code    Code       `json:"code"`
-	Cause   Cause      `json:"cause,omitempty"`
-	Address netip.Addr `json:"address,omitzero"` // zero if all addresses are concerned
-	// IsCertain says that clients are not served, or get errors.
-	IsCertain bool `json:"certain,omitempty"`
-	// MayStand says that this is a doubt with which a site can work for days, such as an expired certificate behind a
-	// CDN. Any other doubt means that buoy has lost sight of the clients.
-	MayStand bool `json:"may_stand,omitempty"`
-}
+// This file has all answers to the question whether clients are served. Each reads JudgeClients. The first line of the
+// status words its Outcome as it is. The others differ from that line, and each says here how, and why:
+//
+//	the alert about an outage     ListOutageProblems
+//	the alert without a leader    JudgeAddressLoss
+//	buoy_clients_served           AreClientsServed
+//	buoy status --check           CheckHealth
+//	the page's colours            PageHealth
+//	the exit status of status     IsSettled
+//	buoy_problems                 CountUnsettled
+//	buoy_address_held             IsHeld
 
-// OutageProblem is a problem for which the verdict says that clients are not served, or may not be.
-type OutageProblem struct {
-	OutageCause
-	Finding Finding
-}
-
-// ListOutageProblems returns the problems behind a bad verdict, the worst first.
-func (s Diagnosis) ListOutageProblems() (problems []OutageProblem) {
+// ListOutageProblems returns the problems behind a bad Outcome, the worst first. The alert about an outage follows
+// them. It wakes people, so it does not rely on a node that knows less than another, or whose view may be old.
+func (s Diagnosis) ListOutageProblems() []OutageProblem {
 	switch {
 	case len(s.Members) == 0: // A node without a cluster has no clients.
 		return nil
 	case s.Others != nil: // Members that have a leader know more than this node.
 		return Diagnosis{Status: *s.Others}.ListOutageProblems()
 	}
-	var doubts []OutageProblem
-	for _, f := range s.listHarmfulFindings() {
-		problem := OutageProblem{s.identifyOutageCause(f), f}
-		if problem.IsCertain {
-			problems = append(problems, problem)
-		} else {
-			doubts = append(doubts, problem)
-		}
+	clients := s.JudgeClients()
+	var problems []OutageProblem
+	for _, cause := range clients.listBadCauses() {
+		problems = append(problems, s.newOutageProblem(*cause.Finding, cause.Outcome.isOutage()))
 	}
-	doubts = slices.DeleteFunc(doubts, func(doubt OutageProblem) bool { // A doubt adds nothing to a certainty.
-		return slices.ContainsFunc(problems, func(certain OutageProblem) bool {
-			isHoldersCheck := doubt.Code == FailedCheck && doubt.Finding.Member == certain.Finding.Member
-			return certain.Includes(doubt.OutageCause) || isHoldersCheck
-		})
-	})
-	return append(problems, doubts...)
+	addDoubt := func(code Code, fact string) {
+		problems = append(problems, s.newOutageProblem(NewFinding(code, fact), false))
+	}
+	switch {
+	case slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == OwnView }):
+		// A node with a stalled disk does not notice that its leader is gone, so even a good Outcome may be wrong for
+		// any time.
+		addDoubt(NoLeader, s.Self+" cannot ask its leader "+s.Raft.Leader)
+	case !clients.Outcome.IsGood() && len(problems) == 0:
+		addDoubt(Other, s.Self+" knows of no member that serves them")
+	}
+	return dropRedundantDoubts(problems)
 }
 
-// Includes reports whether all clients that other concerns are among those that c concerns.
-func (c OutageCause) Includes(other OutageCause) bool {
-	return c.Address == other.Address || !c.Address.IsValid()
-}
-
-// listHarmfulFindings returns the Problems that may harm clients, and a finding for a doubt that none of them states.
-func (s Status) listHarmfulFindings() []Finding {
-	found := slices.DeleteFunc(slices.Clone(s.Problems), func(f Finding) bool { return !f.MayHarmClients() })
-	if slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == OwnView }) {
-		// A node with a stalled disk does not notice that its leader is gone, so its own view may be wrong for any
-		// time.
-		return append(found, NewFinding(NoLeader, s.Self+" cannot ask its leader "+s.Raft.Leader))
-	}
-	if verdict, _ := s.JudgeClients(); verdict == verdictUncertain && len(found) == 0 {
-		return append(found, NewFinding(Other, s.Self+" knows of no member that serves them"))
-	}
-	return found
-}
-
-// identifyOutageCause returns the cause for one of the findings of listHarmfulFindings.
-func (s Status) identifyOutageCause(f Finding) OutageCause {
-	cause := OutageCause{Code: f.Code, Cause: f.Cause, Address: f.Address}
-	if f.Code == NoLeader || f.Code == NoNetwork { // The members notice the same fault in different ways.
-		cause = OutageCause{Code: NoLeader}
-	}
-	if len(s.Addresses) == 1 {
-		cause.Address = s.Addresses[0].IP
-	}
-	cause.IsCertain = s.judgeProblem(f) != verdictUncertain
-	cause.MayStand = !cause.IsCertain && s.mayDoubtStand(f)
-	return cause
-}
-
-// mayDoubtStand reports whether the doubt f is about a machine that is known to have the address and to run.
-func (s Status) mayDoubtStand(f Finding) bool {
-	switch member, _ := s.Member(f.Member); f.Code {
-	case Certificate, FailedCheck, Duplicate:
-		return true
-	case HolderDown, NoServer:
-		isThere := func(ip Address) bool { return ip.Moving == nil && !ip.IsOnlyLastSeen() }
-		return member.State != StateUnreachable && s.HasAddress(f.Address, isThere)
-	case Unheld: // A machine outside the cluster has the address.
-		return s.HasAddress(f.Address, func(ip Address) bool { return ip.Instance != "" && ip.Holder == "" })
-	default:
-		return false
-	}
-}
-
-// AddressLoss is what a node without a leader can tell people about the addresses.
-type AddressLoss struct {
-	Kind LossKind
-	// Addresses lists the addresses concerned, as part of a sentence.
-	Addresses string
-}
-
-// LossKind says how much is known of an AddressLoss.
-type LossKind int
-
-// The values of LossKind.
-const (
-	LossNone     LossKind = iota // a machine has each address, or the others have a leader
-	LossPossible                 // another member had the addresses, and may have dropped them
-	LossGivenUp                  // this node has dropped the addresses, and the others may have taken them
-	LossCertain                  // no machine has the addresses
-)
-
-// JudgeAddressLoss returns what this node knows about the addresses. wasHolder says that it had them when it lost its leader.
+// JudgeAddressLoss returns what a node on an own network, which has lost its leader, can tell people about the
+// addresses. wasHolder says that it had them until then. The Outcome is only a doubt, because the JSON does not show
+// why the other members are silent. This node may know more: that their daemons have stopped, or that it has itself
+// given the addresses up.
 func (s Diagnosis) JudgeAddressLoss(wasHolder bool) AddressLoss {
-	var givenUp []string
-	for _, ip := range s.Addresses {
-		if wasHolder && (!ip.Kept || ip.Holder != s.Self) {
-			givenUp = append(givenUp, ip.IP.String())
+	var givenUp, dropped []string
+	for _, a := range s.JudgeClients().Addresses {
+		if wasHolder && (!a.Kept || a.Holder != s.Self) {
+			givenUp = append(givenUp, a.IP.String())
+		}
+		if a.Condition == HolderDropped {
+			dropped = append(dropped, a.IP.String())
 		}
 	}
-	mayLack := s.Raft.Leader == "" && s.Others == nil && s.MayLackAddress()
-	unkept := cmp.Or(JoinNames(s.ListUnkeptAddresses(), "or"), "the address") // A witness may list no address.
+	if len(s.Addresses) == 0 && s.Raft.Leader == "" && s.OnOwnNetwork() { // A witness may list no address.
+		dropped = []string{"the address"}
+	}
+	mayLack := len(dropped) > 0 && s.Others == nil
 	switch {
 	case mayLack && !s.MayBeElsewhere:
-		return AddressLoss{LossCertain, unkept}
+		return AddressLoss{LossCertain, JoinNames(dropped, "or")}
 	case len(givenUp) > 0:
 		return AddressLoss{LossGivenUp, JoinNames(givenUp, "and")}
 	case mayLack:
-		return AddressLoss{LossPossible, unkept}
+		return AddressLoss{LossPossible, JoinNames(dropped, "or")}
 	}
 	return AddressLoss{}
 }
 
-// IsSettled reports whether `buoy status` exits with 0. Scripts wait for that, so errors of clients count only if a move could end them.
+// AreClientsServed returns the value of buoy_clients_served, whose last value is wereServed. A rule in Prometheus may
+// stand in for buoy's own alerts, so a good Outcome counts only if they have no doubt either. During an election the
+// node knows less than before, so that ends no outage.
+func (s Diagnosis) AreClientsServed(wereServed bool) bool {
+	isServed := s.JudgeClients().Outcome.IsGood() && len(s.ListOutageProblems()) == 0
+	return isServed && (wereServed || !s.Electing())
+}
+
+// CheckHealth returns the state that `buoy status --check` prints and exits with. A monitoring system should learn of
+// the next fault too, so each finding is at least a warning. The colour of a cause decides, not its Outcome: a red
+// finding needs an operator even if clients may be served.
+//
+// A doubt without a finding, as while the lost holder's successor is being elected, is therefore OK. PageHealth shows
+// it.
+func (c Clients) CheckHealth() Health {
+	switch {
+	case hasRedCause(c.Causes):
+		return HealthDegraded
+	case len(c.status.Problems) > 0:
+		return HealthWarning
+	}
+	return HealthOK
+}
+
+// PageHealth returns the colour of the page. That is CheckHealth, but never green beside a bad first line.
+func (c Clients) PageHealth() Health {
+	if health := c.CheckHealth(); health != HealthOK || c.Outcome.IsGood() {
+		return health
+	}
+	return HealthWarning
+}
+
+// PageHealth returns the colour that the address gets on the page because of its clients.
+func (a AddressClients) PageHealth() Health {
+	switch {
+	case hasRedCause(a.Causes):
+		return HealthDegraded
+	case !a.Outcome.IsGood():
+		return HealthWarning
+	}
+	return HealthOK
+}
+
+func hasRedCause(causes []ClientCause) bool {
+	return slices.ContainsFunc(causes, func(cause ClientCause) bool { return cause.Health == HealthDegraded })
+}
+
+// IsSettled reports whether `buoy status` exits with 0. Scripts wait for that before they touch the next machine, so it
+// means that nothing is left for buoy to do, and not that clients are served. A move counts against it, even if the
+// clients notice nothing. Their errors count only if a move could end them.
 func (s Status) IsSettled() bool {
 	return s.countUnsettled(func(ip Address) bool { return ip.ServedBy != "" || ip.Wait != nil }) == 0
 }
 
-// CountUnsettled returns how many reasons there are against IsSettled, and adds the errors of clients that no move could end.
+// CountUnsettled returns the value of buoy_problems: how many reasons there are against IsSettled. No script waits for
+// a metric, so it adds the errors of clients that no move could end.
 func (s Status) CountUnsettled() int { return s.countUnsettled(func(Address) bool { return true }) }
 
-// countUnsettled counts the faults of the addresses. A move in progress counts, even if the move is no problem. The errors of an
-// address's clients count if errorsCount says so.
+// countUnsettled counts the faults of the addresses. The errors of an address's clients count if errorsCount says so.
 func (s Status) countUnsettled(errorsCount func(Address) bool) int {
 	if len(s.Members) == 0 || s.Raft.Leader == "" {
 		return 1
@@ -156,15 +138,25 @@ func (s Status) countUnsettled(errorsCount func(Address) bool) int {
 	if leader, _ := s.Member(s.Raft.Leader); leader.State == StateWitness {
 		n++
 	}
-	for _, ip := range s.Addresses {
-		if !ip.isSettled() || s.IsDuplicate(ip) {
+	for _, a := range s.JudgeClients().Addresses {
+		if !a.isSettled() || s.IsDuplicate(*a.Address) {
 			n++
 		}
-		getErrors := slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.ConcernsClientErrors() && f.Address == ip.IP })
-		holder, _ := s.Member(ip.Holder)
-		if holder.CannotServe() || (getErrors && errorsCount(ip)) || ip.CutOff != "" {
+		getErrors := slices.ContainsFunc(a.Causes, func(cause ClientCause) bool {
+			return cause.ConcernsClientErrors() && cause.Address == a.IP
+		})
+		if a.Condition == HolderUnfit || a.Condition == HolderCutOff || (getErrors && errorsCount(*a.Address)) {
 			n++
 		}
 	}
 	return n
+}
+
+// IsHeld returns the value of buoy_address_held for a, which is one of the addresses of a leader's JudgeClients. A
+// critical rule reads it, so it follows only the Condition of the holder. It therefore stays 1 in some states with a bad
+// Outcome: in a doubt, and while a working HAProxy answers some requests with errors.
+func (s Diagnosis) IsHeld(a AddressClients) bool {
+	isThere := a.State == AddressClaimed || a.State == AddressUnverified || a.State == AddressPaused
+	mayServeSilently := slices.Contains(s.MayServe, a.Holder) || a.IsOnStoppedHolder()
+	return isThere && (a.Condition == HolderFit || (a.Condition == HolderUnfit && mayServeSilently))
 }

@@ -6,21 +6,29 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-// mayServeDespite reports whether clients may be served although the status has this problem. It needs only what is
-// sent as JSON.
-func (s Status) mayServeDespite(problem Finding) bool {
+// This file says when a finding does not prove what it suggests. The doubt belongs to the Outcome, which wakes people.
+// A red finding stays certain, because the history counts it as an outage: a silent holder is usually dead.
+
+// mayHideFailingClients reports whether the warning f would look the same whether clients fail or not. An expired
+// certificate may be the one that all visitors use, or belong to a retired site.
+func (s Status) mayHideFailingClients(f Finding) bool {
+	isExpiredOnHolder := f.Code == Certificate && f.Cause == CauseExpired && s.Holds(Member{ID: f.Member})
+	return isExpiredOnHolder || f.Code == ClientsMissing
+}
+
+// mayServeDespite reports whether clients may be served although the status has this problem. ip is the address that
+// the problem is about, or else zero.
+func (s Status) mayServeDespite(problem Finding, ip Address) bool {
 	member, _ := s.Member(problem.Member)
 	switch {
-	case s.mayBeOutOfDate(), s.HasAddress(problem.Address, Address.IsOnlyLastSeen):
-		return true
-	case s.HasAddress(problem.Address, s.IsDuplicate):
+	case ip.IsOnlyLastSeen(), s.IsDuplicate(ip):
 		return true
 	case problem.Code == Unheld && member.State == StateWitness: // A witness cannot look where the address is.
 		hasLostItsBalancers := !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Role != fsm.RoleWitness })
 		return hasLostItsBalancers || slices.ContainsFunc(s.Members, s.mayHoldWithoutCluster)
 	case problem.Code == Unheld && problem.Cause == CauseNoAddress(problem.Address):
 		// The token may belong to another account, so only the probes can tell that the address is gone.
-		return !s.HasAddress(problem.Address, func(ip Address) bool { return ip.CutOff != "" })
+		return ip.CutOff == ""
 	case problem.Code != HolderDown && problem.Code != NoServer, member.PortFails:
 		return false
 	case member.State == StateUnreachable: // Even after a clean stop of its daemon, the machine may only be cut off.

@@ -8,8 +8,8 @@ type Meaning struct {
 	// warning while the node is looking for its cluster.
 	Health Health
 	Harm   Harm
-	// Verdict says what the clients get, if that is why the Health is HealthDegraded.
-	Verdict string
+	// Outcome says what the clients get, if that is why the Health is HealthDegraded.
+	Outcome Outcome
 	Alert   Alert
 	Doctor  DoctorRule
 	// Topic is the usual Topic of such findings, if `buoy history --faults` has them.
@@ -64,15 +64,15 @@ var (
 var Meanings = map[Code]Meaning{
 	NoNetwork:  {Health: HealthDegraded, Harm: AllFails},
 	NoCluster:  {Health: HealthDegraded, Harm: ClientsFail},
-	Unheld:     {Health: HealthDegraded, Harm: ClientsFail, Verdict: verdictNotServed},
-	HolderDown: {Health: HealthDegraded, Harm: ClientsFail, Verdict: verdictNotServed},
+	Unheld:     {Health: HealthDegraded, Harm: ClientsFail, Outcome: OutcomeDown},
+	HolderDown: {Health: HealthDegraded, Harm: ClientsFail, Outcome: OutcomeDown},
 	Duplicate:  {Health: HealthDegraded, Harm: ClientsFail},
 	NoServer: {
-		Health: HealthDegraded, Harm: ClientsFail, Topic: TopicServers, Verdict: "Clients get errors",
+		Health: HealthDegraded, Harm: ClientsFail, Topic: TopicServers, Outcome: OutcomeErrors,
 		Alert: Alert{fsm.EventClientsGetErrors, "clients of %s get errors", "%s is served again"},
 	},
 	ClientsCutOff: {
-		Health: HealthDegraded, Harm: ClientsFail, Topic: TopicOutside, Verdict: verdictNotServed,
+		Health: HealthDegraded, Harm: ClientsFail, Topic: TopicOutside, Outcome: OutcomeDown,
 		Alert: Alert{fsm.EventClientsCutOff, "clients do not reach %s", "clients reach %s again"},
 	},
 

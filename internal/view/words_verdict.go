@@ -1,0 +1,84 @@
+package view
+
+import (
+	"slices"
+	"unicode/utf8"
+)
+
+// maxVerdict lets the verdict fit on one line of a terminal.
+const maxVerdict = 80
+
+// outcomeSentences has the beginning of the verdict for each Outcome.
+var outcomeSentences = map[Outcome]string{
+	OutcomeServed:      "Clients are served",
+	OutcomeSeemsServed: "Clients seem to be served",
+	OutcomeDoubt:       "Clients may not be served",
+	OutcomeErrors:      "Clients get errors",
+	OutcomeDown:        "Clients are not served",
+}
+
+// Verdict returns the first line of the status, which says what clients get. It leaves out where the address is if the
+// names are too long.
+func (s Status) Verdict() string {
+	clients := s.JudgeClients()
+	if whole := clients.Describe(); utf8.RuneCountInString(whole) <= maxVerdict {
+		return whole
+	}
+	return outcomeSentences[clients.Outcome]
+}
+
+// Describe returns the whole verdict, however long it is.
+func (c Clients) Describe() string { return outcomeSentences[c.Outcome] + c.describePlace() }
+
+// describePlace returns the end of the verdict, which says where the address is, or who serves its clients.
+func (c Clients) describePlace() string {
+	s := c.status
+	where := s.describeLastSeen()
+	switch bad := c.listBadCauses(); {
+	case len(bad) > 0:
+		where = s.describePlaceOf(*bad[0].Finding)
+	case !c.Outcome.IsGood():
+		return ""
+	case s.Electing():
+		return ", and a leader is being elected"
+	case where == "":
+		return " by " + JoinNames(c.nameServers(), "and")
+	}
+	if where == "" {
+		return ""
+	}
+	return ": " + where
+}
+
+// nameServers returns each Server of the addresses once, in alphabetical order.
+func (c Clients) nameServers() (names []string) {
+	for _, a := range c.Addresses {
+		if a.Server != "" && !slices.Contains(names, a.Server) {
+			names = append(names, a.Server)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// describePlaceOf returns where the address is that problem concerns, or "" if the verdict is not to say that.
+func (s Status) describePlaceOf(problem Finding) string {
+	i := slices.IndexFunc(s.Addresses, func(ip Address) bool { return ip.IP == problem.Address })
+	switch {
+	case i < 0:
+		return s.describeLastSeen()
+	case s.Addresses[i].IsOnlyLastSeen():
+		return s.Addresses[i].describeLastSeen()
+	case problem.Code == Unheld:
+		return ""
+	}
+	return s.DescribePlace(s.Addresses[i])
+}
+
+// Summarize returns the verdict and, on the lines below it, the most harmful finding.
+func (s Status) Summarize() string {
+	if notices := s.Notices(); len(notices) > 0 {
+		return s.Verdict() + ".\n" + notices[0].String()
+	}
+	return s.Verdict() + "."
+}
