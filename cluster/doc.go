@@ -94,9 +94,9 @@
 //
 // # What another module cannot do
 //
-// [Node.Status] returns a type of internal/view. Another module can read its fields, call its methods and encode it as JSON,
-// but cannot name the type, for example in a function's signature. For the same reason it cannot write a function for
-// Config.Warnings. Only the JSON of the status stays compatible.
+// [Node.Status] returns a type of an internal package. Another module can read its fields, call its methods and encode
+// it as JSON, but cannot name the type, for example in a function's signature. For the same reason it cannot write a
+// function for Config.Warnings. Only the JSON of the status stays compatible.
 //
 // buoy's HTTP API is internal too. So the buoy command cannot control a node from [Open], and such a node cannot share a cluster
 // with buoy's daemons, unless the embedder reimplements that API.

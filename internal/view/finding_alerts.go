@@ -9,6 +9,9 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
+// This file relates alerts to the findings that cause them. It also works on a status from the network, so a former
+// leader can ask the new one.
+
 // FindingAlertDelay is how long a finding that has no alert of its own kind must last before it is sent.
 const FindingAlertDelay = 5 * time.Minute
 

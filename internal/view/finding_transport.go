@@ -10,6 +10,8 @@ import (
 	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
+// This file has what findings need to pass between processes, which may run different releases.
+
 // UnmarshalJSON decodes a Finding. The JSON has no Parts if they are only a Statement (see Parts.IsZero), so the
 // Statement is then taken from the text.
 func (f *Finding) UnmarshalJSON(b []byte) error {

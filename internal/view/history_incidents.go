@@ -78,6 +78,10 @@ func (f Fault) isSideEffectOf(cause Fault, now time.Time) bool {
 	return cause.Topic == TopicOutside && f.Topic == TopicCloud
 }
 
+// People see one entry for each incident. Scripts may also look for the outage within an incident as an entry of its
+// own, with the health "degraded" and a code that says what the clients got. The following functions make those
+// entries, and remove them again.
+
 // addOutageEntry adds a record with the health "degraded" to the outage entries of the incident f. Adjacent records with the same
 // code become one entry.
 func (f *Fault) addOutageEntry(record Fault, now time.Time) {

@@ -136,7 +136,7 @@ func (s Status) HasAddress(addr netip.Addr, matches func(Address) bool) bool {
 	return slices.ContainsFunc(s.Addresses, func(ip Address) bool { return ip.IP == addr && matches(ip) })
 }
 
-// IsDuplicate reports whether several machines on an own network have ip. It needs only what is sent as JSON.
+// IsDuplicate reports whether several machines on an own network have ip.
 func (s Status) IsDuplicate(ip Address) bool { return len(ip.SeenOn) > 1 && s.OnOwnNetwork() }
 
 // IsManual reports whether the holder of ip has it because an operator has added it by hand.
@@ -150,7 +150,7 @@ func (s Status) isOnlyManual(ip Address) bool {
 	return s.IsManual(ip) && (s.Raft.Leader == "" || s.Paused != nil)
 }
 
-// KnowsOnlyLastHolder reports whether the holder of ip may have dropped it for lack of a leader. It needs only what is sent as JSON.
+// KnowsOnlyLastHolder reports whether the holder of ip may have dropped it for lack of a leader.
 func (s Status) KnowsOnlyLastHolder(ip Address) bool {
 	if !s.OnOwnNetwork() || s.Raft.Leader != "" || ip.Kept {
 		return false
