@@ -38,7 +38,7 @@ func TestExpiredCertificateOfTheHolder(t *testing.T) {
 	if s.Diagnose(); s.Health != view.HealthWarning || s.Verdict() != "Clients seem to be served by lb1" {
 		t.Errorf("next to a valid certificate: %s, %s", s.Health, s.Verdict())
 	}
-	if outages := s.ListOutageProblems(); len(outages) > 0 || !s.SaysServed() {
+	if outages := s.ListOutageProblems(); len(outages) > 0 || !s.JudgeClients().Outcome.IsGood() {
 		t.Errorf("next to a valid certificate, the verdict causes an alert: %+v", outages)
 	}
 

@@ -206,7 +206,8 @@ func TestOutageProblemsAgreeWithTheVerdict(t *testing.T) {
 			} else if len(problems) > 0 {
 				want = []string{"Clients are not served", "Clients get errors"}
 			}
-			if verdict, _ := status.JudgeClients(); !slices.Contains(want, verdict) {
+			verdict := status.Verdict()
+			if !slices.ContainsFunc(want, func(beginning string) bool { return strings.HasPrefix(verdict, beginning) }) {
 				t.Errorf("%s, %s: the verdict is %q, want %s", provider, name, verdict, strings.Join(want, " or "))
 			}
 		}
