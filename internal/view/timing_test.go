@@ -12,8 +12,8 @@ func TestChooseTiming(t *testing.T) {
 		timings []string
 		want    string
 	}{
-		"two members lack the key":       {[]string{lan, setup, lan}, setup},
-		"the others have shorter timers": {[]string{short, lan}, short},
+		"two members have lan":           {[]string{lan, setup, lan}, lan},
+		"a tie with shorter timers":      {[]string{short, lan}, lan},
 		"one member has its own":         {[]string{setup, wan, setup}, setup},
 		"a tie":                          {[]string{wan, setup}, wan},
 		"a member is not in the log yet": {[]string{"", lan, ""}, lan},

@@ -19,15 +19,15 @@ func TestHistoryJoinWithOtherTimers(t *testing.T) {
 	s, _ := onDigitalOcean(t, time.Second)
 	s.setUp()
 	lb1, lb2, lb3 := s.machines[0], s.machines[1], s.machines[2]
-	for _, m := range []*machine{lb2, lb3} {
-		m.leaveWithTiming("timing: lan")
-		m.run("buoy join " + lb1.address)
-	}
+	lb3.leaveWithTiming("timing: lan")
+	lb3.run("buoy join " + lb1.address)
 	if f := lb1.awaitFindingCode(view.HealthWarning, view.Differs, lb3); !strings.Contains(f.Remedy, setupTimingLine) {
 		t.Errorf("the remedy is %q", f.Remedy)
 	}
 	t.Log(lb3.run("buoy status"))
 	lb3.wantFailure("buoy doctor", setupTimingLine)
+	lb2.leaveWithTiming("timing: lan") // Now both standbys have other timers than the holder.
+	lb2.run("buoy join " + lb1.address)
 	s.wantHolderAndMoves("lb1", 1)
 
 	lb1.run("systemctl stop haproxy")
