@@ -1,15 +1,21 @@
 package cluster
 
 import (
+	"errors"
+	"net/netip"
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/oneline"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // address is what a leader knows about one floating IP. holder.go says how that relates to what the log knows.
+//
+// Other files read its fields, but only the methods in this file change them. They follow the life of an address:
+// something makes a call of the Claimer due, the call runs, and it either finds the address or fails.
 type address struct {
 	target string // ID of the member at which the address belongs
 	observedLocation
@@ -74,6 +80,8 @@ func (a *address) unansweredOrder(place placement.Placement, state fsm.State, no
 // lateOrderWindow is how long the cloud may take to carry out a request that it has not answered.
 const lateOrderWindow = 45 * time.Second
 
+// What makes a call due.
+
 // notePlacement records where the address belongs now, and since when the bridge keeps it at its holder.
 func (a *address) notePlacement(place placement.Placement, now time.Time) {
 	if why := place.Reason.Code; why == fsm.ReasonBridged {
@@ -100,3 +108,228 @@ func (a *address) noteReach(viewAddr placement.Address, now time.Time) {
 	}
 	a.probesLost = viewAddr.Reach.Unanswered
 }
+
+// noteHints notes whether, according to the hints, ip is not at the member holder. The leader verifies such an address
+// after hintGracePeriod. holder is "" if no member should have it. The hints count only if the address is at rest.
+func (a *address) noteHints(ip netip.Addr, holder string, isAtRest bool, hints memberHints, now time.Time) {
+	switch {
+	case !isAtRest:
+		a.drift = suspectedDrift{}
+	case !hints.contradict(ip, holder):
+		a.drift = suspectedDrift{}
+		a.hintsAgreed = a.hintsAgreed || hints[holder] != nil
+	case a.drift.since.IsZero():
+		a.drift = suspectedDrift{since: now, verifyAt: now.Add(hintGracePeriod)}
+	}
+}
+
+// noteManualAdded makes a call due, because an operator has added the address to a member by hand. isHere says that
+// this node is that member, so that its claim must take the entry over.
+func (a *address) noteManualAdded(isHere bool, now time.Time) {
+	a.due = now
+	a.wasVacant = false // During a pause, the holder must not claim the address any more.
+	if isHere {
+		a.reclaimCause = reclaimManual
+	}
+}
+
+// noteManualRemoved makes a call due, because a member no longer has the address by hand.
+func (a *address) noteManualRemoved(now time.Time) { a.due = now }
+
+// noteLapse makes a new claim due, because the provider has given the address up.
+func (a *address) noteLapse(now time.Time) {
+	a.reclaimCause = reclaimLapsed
+	a.member = "" // The address is nowhere, which even a paused cluster must find out.
+	a.due = now
+}
+
+// A call of the Claimer.
+
+// loadMemory returns what a call must know about earlier claims. The first call in a term gets that from build.
+func (a *address) loadMemory(build func() assigner.Memory) assigner.Memory {
+	switch {
+	case a.memory == nil:
+		a.memory = new(build())
+	case a.hintsAgreed && !a.drift.since.IsZero():
+		// The hints have shown that the last move has arrived, and now show the address elsewhere. If the cloud
+		// names a former holder, that answer is therefore not outdated: that machine has the address again.
+		a.memory.Move = assigner.Move{}
+	}
+	return *a.memory
+}
+
+// prepareClaim dates the series of refusals that the next claim may begin or continue: see refusalSeries.noteClaim.
+func (a *address) prepareClaim(move unfinishedMove, logged fsm.Order, readyAt, now time.Time) {
+	a.refusals.noteClaim(move, logged, readyAt, now)
+}
+
+// beginCall records that call is under way. If the hints have asked for a verification, this call makes it.
+func (a *address) beginCall(call *claimerCall, now time.Time) {
+	a.drift.rescheduleIfDue(now)
+	a.call = call
+}
+
+// noteFailedPolls records that the cloud does not say how far the move of the current call is.
+func (a *address) noteFailedPolls() { a.pollsFail = true }
+
+// endCall records that the current call has ended. hasVerified says that it counts as the verification that noteReach
+// has asked for.
+func (a *address) endCall(hasVerified bool) {
+	a.call = nil
+	a.pollsFail = false
+	if hasVerified {
+		a.mustVerify = false
+	}
+}
+
+// noteClaimResult keeps what a claim has left for the next. Only a claim that has succeeded ends the need for a new
+// one: a verification writes nothing.
+func (a *address) noteClaimResult(memory assigner.Memory, err error) {
+	a.memory = &memory
+	if err == nil {
+		a.reclaimCause = ""
+		a.wasVacant = false
+	}
+}
+
+// What a call has found.
+
+// noteVacancy records whether the provider has found that no machine has a current claim to the address.
+func (a *address) noteVacancy(isVacant bool) { a.wasVacant = isVacant }
+
+// noteHeldByKeepalived records that this machine has the address only through keepalived, and must claim it.
+func (a *address) noteHeldByKeepalived() { a.reclaimCause = reclaimFromKeepalived }
+
+// noteConfirmed records that the address is at member, and plans the next verification. hasArrived says that this is
+// news. Nothing else ends a series of refusals, because a cloud that declines the claims still answers verifications.
+func (a *address) noteConfirmed(member string, outcome assigner.Outcome, hasArrived bool, interval time.Duration) {
+	if hasArrived {
+		a.verificationsSinceMove = 0 // The next verifications follow quickly: see verifyDelaysAfterMove.
+		a.drift = suspectedDrift{}   // Hints lag behind a move, so what they have said so far does not count.
+		a.hintsAgreed = false
+	}
+	a.observedLocation = observedLocation{
+		instance: outcome.Instance, member: member, verifiedAt: outcome.Confirmed, known: true,
+	}
+	a.due = a.planVerification(interval) //lab:next-look
+	a.clearFailures()
+	a.refusals = refusalSeries{}
+}
+
+// noteFoundElsewhere records that the address is at instance, which is not where it belongs. It returns how long to
+// leave the address there. It plans no call, because the call that has found this may still be running, or have failed.
+func (a *address) noteFoundElsewhere(instance string, isAlsoHere bool, now time.Time) (delay time.Duration) {
+	if a.isConfirmed() {
+		delay = a.external.recordChange(now)
+	}
+	a.observedLocation = observedLocation{instance: instance, verifiedAt: now, known: true, isAlsoHere: isAlsoHere}
+	return delay
+}
+
+// noteVerifiedElsewhere follows noteFoundElsewhere if the call was a verification, and plans the next one.
+func (a *address) noteVerifiedElsewhere(interval time.Duration) {
+	a.forgetAbandoned()
+	a.resumeAt(a.planVerification(interval))
+}
+
+// noteUnverifiable records that the provider cannot tell the holder, so that the instance in the log counts, and plans
+// the next verification. The failures stay, because the provider gives this answer without asking anyone.
+func (a *address) noteUnverifiable(loggedInstance string, interval time.Duration) {
+	a.observedLocation = observedLocation{instance: loggedInstance, known: true}
+	a.forgetAbandoned()
+	a.due = a.planVerification(interval)
+}
+
+// planVerification returns when to verify the address again. After a move, each call uses up one of
+// verifyDelaysAfterMove.
+func (a *address) planVerification(interval time.Duration) time.Time {
+	interval = chooseVerifyDelay(interval)
+	if a.isConfirmed() && a.verificationsSinceMove < len(verifyDelaysAfterMove) {
+		interval = min(interval, verifyDelaysAfterMove[a.verificationsSinceMove])
+		a.verificationsSinceMove++
+	}
+	return time.Now().Add(interval)
+}
+
+// forgetExternalChanges starts counting again how often something else moves the address away.
+func (a *address) forgetExternalChanges() { a.external = externalChanges{} }
+
+// Calls that fail, and orders that are given up.
+
+// noteCancelled plans the next call for retryAt, after a call for target was cancelled. That is not a failure. If the
+// address has another target by now, its call stays due.
+func (a *address) noteCancelled(target string, retryAt time.Time) {
+	if a.target == target {
+		a.due = retryAt
+	}
+}
+
+// noteFailure records how a call for order has failed. scheduleRetry must follow. Refusals count only if hasQuota is
+// set, because their series serves to spare requests.
+func (a *address) noteFailure(order fsm.Order, outcome assigner.Outcome, err error, hasQuota bool, now time.Time) {
+	if a.failures == 0 {
+		a.failingSince = now
+	}
+	a.failsForAll = assigner.ClassOf(err) == assigner.Shared
+	// A call that has only written does not show whether the cloud says where the address is, unless the cloud then
+	// wants no request for a while.
+	cloudErr, _ := errors.AsType[*assigner.Error](err)
+	switch {
+	case outcome.LookupFailed, cloudErr != nil && cloudErr.RetryAfter > 0:
+		a.isUnanswered = true
+	case outcome.Away, assigner.ClassOf(err) == assigner.Pending:
+		a.isUnanswered = false
+	}
+	if hasQuota {
+		a.refusals.noteOutcome(order.To, outcome, err)
+	}
+	a.missing = errors.Is(err, assigner.ErrNoAddress)
+	a.lastError, a.lastCause = oneline.Of(err.Error()), findCloudCause(err, order.IP)
+}
+
+// scheduleRetry counts the failed call for order, and plans the next call for retryAt. The repair of a drift also waits
+// as long as the address is to be left where it is. The hints cannot shorten the wait.
+func (a *address) scheduleRetry(order fsm.Order, retryAt time.Time) {
+	a.failures++
+	a.due = retryAt
+	if order.Code == fsm.MoveDrift && a.external.leaveUntil.After(a.due) {
+		a.due = a.external.leaveUntil
+	}
+	if !a.drift.verifyAt.IsZero() && a.drift.verifyAt.Before(a.due) {
+		a.drift.verifyAt = a.due
+	}
+}
+
+// resumeAt forgets the failed calls, because calls work again, and plans the next call for due.
+func (a *address) resumeAt(due time.Time) {
+	a.clearFailures()
+	a.due = due
+}
+
+// clearFailures resets what noteFailure and scheduleRetry have recorded about the failed calls, except the refusals.
+func (a *address) clearFailures() {
+	a.failures, a.failingSince, a.missing = 0, time.Time{}, false
+	a.lastError, a.lastCause = "", view.ErrorCause{}
+	a.isUnanswered, a.failsForAll = false, false
+}
+
+// noteCloudMoved ends the wait after a long refusal, because the cloud has just moved one of the addresses. Unlike
+// resumeAt it keeps the failures, because the cloud may still refuse this address.
+func (a *address) noteCloudMoved(now time.Time) {
+	a.postponeBlame(now) // That move may be why a claim has just been declined.
+	if a.refusals.isLong(now) {
+		a.due = now
+	}
+}
+
+// postponeBlame keeps tryNextTarget from blaming a target for minTargetTime.
+func (a *address) postponeBlame(now time.Time) { a.refusals.blameAt = now.Add(minTargetTime) }
+
+// noteAbandoned remembers for lateOrderWindow that order was given up: see unansweredOrder.
+func (a *address) noteAbandoned(order fsm.Order, now time.Time) {
+	a.abandoned = order
+	a.abandonedUntil = now.Add(lateOrderWindow)
+}
+
+// forgetAbandoned stops waiting for the cloud to carry out the order that was given up.
+func (a *address) forgetAbandoned() { a.abandonedUntil = time.Time{} }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net/netip"
+	"time"
 )
 
 // claimerCall is one call of the Claimer for an address: a claim, or a verification. It runs in a goroutine of its own,
@@ -23,14 +24,15 @@ type claimerCall struct {
 
 // beginCall returns a new call for ip, and records that it is under way. to is "" if the call only verifies. The
 // caller starts the goroutine, which must end with endCall.
-func (l *loop) beginCall(ip netip.Addr, to string) *claimerCall {
+func (l *loop) beginCall(ip netip.Addr, to string, now time.Time) *claimerCall {
 	addr := l.lead.addresses[ip]
 	ctx, cancel := context.WithCancel(l.lead.ctx)
-	addr.call = &claimerCall{
+	call := &claimerCall{
 		ip: ip, addr: addr, to: to, lead: l.lead, ctx: ctx, cancel: cancel,
 		beganAtRest: addr.isAtRest(), beganAfterLostProbes: addr.mustVerify,
 	}
-	return addr.call
+	addr.beginCall(call, now)
+	return call
 }
 
 // endCall tells the loop that call has ended. The loop then runs handleResult, unless the call's term has ended too.
@@ -43,18 +45,16 @@ func (n *Node) endCall(call *claimerCall, isUnchanged bool, handleResult func())
 		if isRoutine && !call.addr.isAtRest() {
 			l.wakeUp() // Something has happened since the call began, and a move may be waiting for its end.
 		}
-		call.addr.call = nil
-		call.addr.pollsFail = false
-		if l.lead != call.lead {
+		isSameTerm := l.lead == call.lead
+		// Even a call that has failed counts as the verification, or the failover would wait for the cloud.
+		hasVerified := call.beganAfterLostProbes && isSameTerm && !wasCancelled
+		call.addr.endCall(hasVerified)
+		if !isSameTerm {
 			// With Config.Local, a claim may have put the address on this machine after endTerm has removed it.
 			if call.to != "" {
 				l.keepOrRelease(call.lead.term, call.ip)
 			}
 			return
-		}
-		if call.beganAfterLostProbes && !wasCancelled {
-			// Even a call that has failed counts, or the failover would wait for the cloud.
-			call.addr.mustVerify = false
 		}
 		handleResult()
 	}

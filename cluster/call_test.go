@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/buoy-lb/buoy/fsm/placement"
 )
@@ -37,7 +38,7 @@ func TestEndOfACall(t *testing.T) {
 					lead: &leaderState{ctx: t.Context(), addresses: map[netip.Addr]*address{ip: addr}},
 				}
 				test.before(addr)
-				call := l.beginCall(ip, "")
+				call := l.beginCall(ip, "", time.Now())
 				test.meanwhile(addr)
 				go l.endCall(call, test.isUnchanged, func() {})
 				hasNews := true

@@ -22,10 +22,9 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 		term: l.lead.term, readyAt: l.lead.readyAt, wroteLast: l.lead.wroteLast,
 	}
 	request := buildRequest(facts)
-	addr.refusals.noteClaim(l.unfinished[place.IP], state.Orders[place.IP], l.lead.readyAt, now)
+	addr.prepareClaim(l.unfinished[place.IP], state.Orders[place.IP], l.lead.readyAt, now)
 	request.Sparing = !l.cfg.Local && addr.refusals.isOld(now)
 
-	addr.drift.rescheduleIfDue(now) // If the hints have asked for a verification, this claim makes it.
 	if facts.isKnownElsewhere() {
 		l.lead.orderedAt = now // A ticket probably follows at once, so updateLog holds other entries back.
 	} else if !facts.isHeldByKeepalived() {
@@ -45,8 +44,8 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 
 	fence := &claimFence{node: l.Node, lead: l.lead, order: order, logsOrder: logsOrder}
 	request.Fence = fence.takeTicket
-	request.OnFailedPolls = func() { l.postToLoop(func(*loop) { addr.pollsFail = true }) }
-	call := l.beginCall(place.IP, place.Member)
+	request.OnFailedPolls = func() { l.postToLoop(func(*loop) { addr.noteFailedPolls() }) }
+	call := l.beginCall(place.IP, place.Member, now)
 	l.wg.Go(func() {
 		outcome, err := l.cfg.Claimer.Ensure(call.ctx, request)
 		completedOrder := fence.finish()
@@ -60,15 +59,13 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 func (l *loop) handleClaimResult(
 	addr *address, order fsm.Order, outcome assigner.Outcome, isStillHere bool, err error,
 ) {
-	addr.memory = &outcome.After
+	addr.noteClaimResult(outcome.After, err)
 	if err != nil {
 		// noteFailure schedules the next attempt. It does not count context.Canceled as a failure, so a cancelled call
 		// delays no claim for a new target.
 		l.noteFailure(addr, order, outcome, err)
 		return
 	}
-	addr.reclaimCause = ""
-	addr.wasVacant = false
 	l.noteLastSeenAt(order.IP, outcome.Instance)
 	if isStillHere && outcome.From == "" { // The Claimer has found the address on no other machine either.
 		outcome.Moved = false

@@ -45,20 +45,13 @@ func (l *loop) noteConfirmed(addr *address, order fsm.Order, outcome assigner.Ou
 		}})
 	}
 
-	if !addr.isConfirmed() || hasMoved {
-		addr.verificationsSinceMove = 0 // The next verifications follow quickly: see verifyDelaysAfterMove.
-		addr.drift = suspectedDrift{}   // Hints lag behind a move, so what they have said so far does not count.
-		addr.hintsAgreed = false
+	hasArrived := !addr.isConfirmed() || hasMoved
+	if hasArrived {
 		l.logEvent("the address is at",
 			"ip", order.IP, "member", l.replica.NameOf(order.To), "instance", outcome.Instance,
 			"moved", hasMoved, "verified", !outcome.Unverified, "term", l.lead.term)
 	}
-	addr.observedLocation = observedLocation{
-		instance: outcome.Instance, member: order.To, verifiedAt: outcome.Confirmed, known: true,
-	}
-	addr.due = addr.planVerification(l.cfg.VerifyInterval) //lab:next-look
-	addr.clearFailures()
-	addr.refusals = refusalSeries{}
+	addr.noteConfirmed(order.To, outcome, hasArrived, l.cfg.VerifyInterval)
 	if hasMoved {
 		l.lead.retryRefusedAddresses(now)
 	}

@@ -56,18 +56,14 @@ type observedLocation struct {
 // loadMemory returns what the next claim of ip must know about earlier claims. The first call in a term builds that
 // from the moves in the log.
 func (l *loop) loadMemory(ip netip.Addr, state fsm.State) assigner.Memory {
-	addr := l.lead.addresses[ip]
-	if addr.memory != nil {
-		if addr.hintsAgreed && !addr.drift.since.IsZero() {
-			// The hints have shown that the last move has arrived, and now show the address elsewhere. If the cloud
-			// names a former holder, that answer is therefore not outdated: that machine has the address again.
-			addr.memory.Move = assigner.Move{}
-		}
-		return *addr.memory
-	}
-	addr.memory = &assigner.Memory{}
+	return l.lead.addresses[ip].loadMemory(func() assigner.Memory { return l.buildMemory(ip, state) })
+}
+
+// buildMemory returns what the moves in the log say about the earlier claims of ip.
+func (l *loop) buildMemory(ip netip.Addr, state fsm.State) assigner.Memory {
+	var memory assigner.Memory
 	if l.cfg.Local {
-		return *addr.memory // Each leader claims only for itself, so this leader has no former leader's move to follow.
+		return memory // Each leader claims only for itself, so this leader has no former leader's move to follow.
 	}
 	moves := state.Transitions
 	if order := state.Orders[ip]; !order.Accepted.IsZero() {
@@ -80,10 +76,10 @@ func (l *loop) loadMemory(ip netip.Addr, state fsm.State) assigner.Memory {
 			// by this node's clock.
 			acceptedAt := l.lead.readyAt.Add(-max(0, move.Age(l.lead.readyAt)))
 			// Next makes this the last move, and keeps the former holders of the moves just before it.
-			addr.memory.Move = addr.memory.Next(instanceOf(state, move.From), instanceOf(state, move.To), acceptedAt)
+			memory.Move = memory.Next(instanceOf(state, move.From), instanceOf(state, move.To), acceptedAt)
 		}
 	}
-	return *addr.memory
+	return memory
 }
 
 // instanceOf returns the instance of the member called name. If there is no such member it returns name, which may be

@@ -20,8 +20,7 @@ func (l *loop) retryWhereCarrierReturned(now time.Time) {
 	for ip, addr := range l.lead.addresses {
 		name := l.cfg.Interfaces.NameOf(ip)
 		if addr.failures > 0 && slices.Contains(before, name) && !slices.Contains(l.lead.lostCarriers, name) {
-			addr.clearFailures()
-			addr.due = now
+			addr.resumeAt(now)
 		}
 	}
 }

@@ -110,7 +110,7 @@ func (l *loop) trackManual(decision placement.Decision, now time.Time) {
 	var removed []netip.Addr
 	for _, entry := range l.lead.manual {
 		if !slices.Contains(current, entry) {
-			l.lead.addressOf(entry.ip).due = now
+			l.lead.addressOf(entry.ip).noteManualRemoved(now)
 			removed = append(removed, entry.ip)
 		}
 	}
@@ -119,12 +119,7 @@ func (l *loop) trackManual(decision placement.Decision, now time.Time) {
 		if slices.Contains(l.lead.manual, entry) || l.hint.Load().Has(entry.ip) {
 			continue
 		}
-		addr := l.lead.addressOf(entry.ip)
-		addr.due = now
-		addr.wasVacant = false // During a pause, the holder must not claim the address any more.
-		if entry.member == l.cfg.Member.ID {
-			addr.reclaimCause = reclaimManual
-		}
+		l.lead.addressOf(entry.ip).noteManualAdded(entry.member == l.cfg.Member.ID, now)
 	}
 	l.lead.manual = current
 	if len(removed) > 0 && l.cfg.Manual != nil {

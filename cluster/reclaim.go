@@ -26,10 +26,7 @@ func (n *Node) NoteLapse(ip netip.Addr, term uint64) {
 			return // The claim has ended with its term anyway, and a later term makes its own claim.
 		}
 		addr := l.lead.addressOf(ip)
-		addr.reclaimCause = reclaimLapsed
-		// The address is nowhere, which even a paused cluster must find out.
-		addr.member = ""
-		addr.due = time.Now()
+		addr.noteLapse(time.Now())
 		if addr.call != nil && addr.call.to != "" {
 			addr.call.cancel() // That call would take the missing claim for a drift.
 		}

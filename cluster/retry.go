@@ -17,21 +17,14 @@ import (
 func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err error) {
 	now := time.Now()
 	if errors.Is(err, context.Canceled) { // reconcile has cancelled the call, and may have set another target already
-		if a.target == o.To {
-			a.due = now.Add(retryDelay(0, 0, err))
-		}
+		a.noteCancelled(o.To, now.Add(retryDelay(0, 0, err)))
 		return
-	}
-	if a.failures == 0 {
-		a.failingSince = now
 	}
 	if out.Away {
 		l.noteFoundElsewhere(a, o.IP, out.From, now)
 	}
-	a.noteAnswer(out, err)
-	if !l.cfg.Local { // Only a cloud limits the requests.
-		a.refusals.noteOutcome(o.To, out, err)
-	}
+	was := a.lastCause
+	a.noteFailure(o, out, err, !l.cfg.Local, now) // Only a cloud limits the requests.
 	delay := retryDelay(a.failures, now.Sub(a.failingSince), err)
 	isCauseOpen := l.self.faultOf(causeClaim) == "" || l.selfTest.hasNewOption(o.IP, l.published.Load().decision)
 	switch {
@@ -43,42 +36,12 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 	case isOwnFault(err) && isCauseOpen: // a self-test tells whether this node or the target is at fault
 		l.selfTest.requestAfter(err, fsm.Refusal{IP: o.IP, Member: o.To}, now)
 	}
-	a.failures++
-	a.due = now.Add(delay)
-	if o.Code == fsm.MoveDrift && a.external.leaveUntil.After(a.due) {
-		a.due = a.external.leaveUntil
-	}
-	if !a.drift.verifyAt.IsZero() && a.drift.verifyAt.Before(a.due) {
-		a.drift.verifyAt = a.due
-	}
-	was := a.lastCause
-	a.missing = errors.Is(err, assigner.ErrNoAddress)
-	a.lastError, a.lastCause = oneline.Of(err.Error()), findCloudCause(err, o.IP)
+	a.scheduleRetry(o, now.Add(delay))
 	// Only its text tells what an operator's program has run into, and that text may have a time in it.
 	hasNewOutput := was.Key == view.CauseOtherError && oneline.WithoutNumbers(a.lastCause.Text) != oneline.WithoutNumbers(was.Text)
 	if a.lastCause.Key != was.Key || hasNewOutput {
 		l.log.Warn("cannot move or verify the address", "ip", o.IP, "error", err, "own_fault", isOwnFault(err), "retry_in", delay)
 	}
-}
-
-// noteAnswer records whether the cloud has said where the address is during a call that has failed with err. A call
-// that has only written says nothing about that, unless the cloud then wants no request for a while.
-func (a *address) noteAnswer(out assigner.Outcome, err error) {
-	cloudErr, _ := errors.AsType[*assigner.Error](err)
-	a.failsForAll = assigner.ClassOf(err) == assigner.Shared
-	switch {
-	case out.LookupFailed, cloudErr != nil && cloudErr.RetryAfter > 0:
-		a.isUnanswered = true
-	case out.Away, assigner.ClassOf(err) == assigner.Pending:
-		a.isUnanswered = false
-	}
-}
-
-// clearFailures resets what noteFailure has recorded.
-func (a *address) clearFailures() {
-	a.failures, a.failingSince, a.missing = 0, time.Time{}, false
-	a.lastError, a.lastCause = "", view.ErrorCause{}
-	a.isUnanswered, a.failsForAll = false, false
 }
 
 // retryDelay returns how long to wait after a failed call of the Claimer: 0.25, 0.5, 1 and 2 s, then 2 s for a minute, then

@@ -92,10 +92,7 @@ func (l *loop) takeTurn(outcome assigner.Outcome, now time.Time) time.Time {
 func (s *leaderState) retryRefusedAddresses(now time.Time) {
 	s.lastTurn = time.Time{}
 	for _, addr := range s.addresses {
-		addr.refusals.blameAt = now.Add(minTargetTime) // That move may be why a claim has just been declined.
-		if addr.refusals.isLong(now) {
-			addr.due = now
-		}
+		addr.noteCloudMoved(now)
 	}
 }
 
@@ -105,24 +102,24 @@ func (s *leaderState) retryRefusedAddresses(now time.Time) {
 func (l *loop) tryNextTarget(order fsm.Order, err error, now time.Time) {
 	decision := l.published.Load().decision
 	refusal := fsm.Refusal{IP: l.lead.findLeadingAddress(order, decision.First(), now), Member: order.To}
-	series := &l.lead.addresses[refusal.IP].refusals
-	if !series.mayBlame && now.Sub(l.lead.readyAt) < 2*longRefusalAge {
+	addr := l.lead.addresses[refusal.IP]
+	if !addr.refusals.mayBlame && now.Sub(l.lead.readyAt) < 2*longRefusalAge {
 		return // A series that began in this leader's first minute may be younger than it seems.
 	}
-	if now.Before(series.blameAt) || l.lead.hasClaimFor(order.To) {
+	if now.Before(addr.refusals.blameAt) || l.lead.hasClaimFor(order.To) {
 		return // Another address that is moving to the member may be the cause.
 	}
 	if _, refusedByAll := (refusedOrders{refusal: err}).findAddressWithoutTarget(decision); refusedByAll == nil {
 		refusal.Until = now.Add(fsm.RefusedFor).UTC()
 		l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Refusal: &refusal})
-		series.blameAt = now.Add(minTargetTime)
+		addr.postponeBlame(now)
 		return
 	}
 	for _, logged := range l.replica.State().Refusals {
 		if logged.IP == refusal.IP {
 			logged.Until = time.Time{}
 			l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Refusal: &logged})
-			series.blameAt = now.Add(minTargetTime)
+			addr.postponeBlame(now)
 		}
 	}
 }

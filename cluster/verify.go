@@ -22,13 +22,12 @@ func (l *loop) verifyAddress(place placement.Placement, state fsm.State, now tim
 	order := l.addEarlierAttempts(l.orderFor(place, state, now))
 	unanswered := addr.unansweredOrder(place, state, now)
 	lastMove := l.loadMemory(place.IP, state).Move
-	addr.drift.rescheduleIfDue(now)
 	l.startBarrierIfStale()
 
 	verifier := l.lead.verifier
 	mayMove := !addr.isConfirmed() || addr.mustVerify
 	lastSeen := assigner.Holding{Instance: addr.instance}
-	call := l.beginCall(place.IP, "")
+	call := l.beginCall(place.IP, "", now)
 	l.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(call.ctx, cloudReadTimeout)
 		defer cancel()
@@ -38,7 +37,7 @@ func (l *loop) verifyAddress(place placement.Placement, state fsm.State, now tim
 		holding, err := l.readHolder(ctx, place.IP, verifier)
 		l.endCall(call, err == nil && holding == lastSeen, func() {
 			if holding.HeldByKeepalived {
-				addr.reclaimCause = reclaimFromKeepalived
+				addr.noteHeldByKeepalived()
 			}
 			switch {
 			case addr.target != place.Member:
@@ -83,7 +82,7 @@ func (l *loop) handleVerification(
 	if outdated {
 		holding.Instance = lastMove.To
 	}
-	addr.wasVacant = holding.Vacant
+	addr.noteVacancy(holding.Vacant)
 	l.noteLastSeenAt(order.IP, holding.Instance)
 	foundAt := l.replica.State().MemberWith(holding.Instance).ID
 	step := placement.NextStep(order.To, unanswered.To, true, foundAt)
@@ -94,22 +93,17 @@ func (l *loop) handleVerification(
 	outcome := assigner.Outcome{Instance: holding.Instance, Confirmed: now}
 	switch {
 	case step == placement.StepAdopt:
-		addr.abandonedUntil = time.Time{}
+		addr.forgetAbandoned()
 		l.noteConfirmed(addr, l.addEarlierAttempts(unanswered.ByOurClock()), outcome)
 	case holding.Unknown: // the provider cannot tell the holder, so the log counts
-		addr.observedLocation = observedLocation{instance: l.replica.State().Claims[order.IP].Instance, known: true}
-		addr.abandonedUntil = time.Time{}
-		addr.due = addr.planVerification(l.cfg.VerifyInterval)
+		addr.noteUnverifiable(l.replica.State().Claims[order.IP].Instance, l.cfg.VerifyInterval)
 	case step == placement.StepRest && outdated:
-		addr.due = now.Add(outdatedVerifyInterval)
-		addr.clearFailures()
+		addr.resumeAt(now.Add(outdatedVerifyInterval))
 	case step == placement.StepRest:
 		l.noteConfirmed(addr, order, outcome)
 	default:
 		l.noteFoundElsewhere(addr, order.IP, holding.Instance, now)
-		addr.abandonedUntil = time.Time{}
-		addr.due = addr.planVerification(l.cfg.VerifyInterval)
-		addr.clearFailures()
+		addr.noteVerifiedElsewhere(l.cfg.VerifyInterval)
 	}
 }
 
@@ -129,15 +123,4 @@ func chooseVerifyDelay(interval time.Duration) time.Duration {
 		return shortest + rand.N(longest-shortest+1)
 	}
 	return firstTick + tickInterval*rand.N((longest-firstTick)/tickInterval+1)
-}
-
-// planVerification returns when to verify the address again. After a move, each call uses up one of
-// verifyDelaysAfterMove.
-func (a *address) planVerification(interval time.Duration) time.Time {
-	interval = chooseVerifyDelay(interval)
-	if a.isConfirmed() && a.verificationsSinceMove < len(verifyDelaysAfterMove) {
-		interval = min(interval, verifyDelaysAfterMove[a.verificationsSinceMove])
-		a.verificationsSinceMove++
-	}
-	return time.Now().Add(interval)
 }
