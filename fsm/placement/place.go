@@ -160,7 +160,7 @@ func (p *placer) placeSecondary(addr, primary Address, primaryPlacement Placemen
 // target, has the primary address.
 func (p *placer) keepsServing(addr Address, holder, target Candidate) bool {
 	switch {
-	case target.Member.Provider == "layer2":
+	case target.Member.UsesLayer2():
 		return false // Only the leader has addresses.
 	case holder.Member.ID == target.Member.ID, addr.Away, addr.Reach.Suspected != "":
 		return false
