@@ -30,6 +30,22 @@ func TestOnlyAddressChangesItsFields(t *testing.T) {
 	})
 }
 
+// TestOnlyModeAsksForTheProvider: a branch on Local or on a provider's name would not say which meaning it needs.
+func TestOnlyModeAsksForTheProvider(t *testing.T) {
+	source := loadSource(t)
+	source.inspectAllBut("mode.go", func(node ast.Node) {
+		expr, isSelector := node.(*ast.SelectorExpr)
+		if !isSelector || source.info.Selections[expr] == nil {
+			return
+		}
+		isLocal := expr.Sel.Name == "Local" && source.info.Selections[expr].Kind() == types.FieldVal
+		if isLocal || slices.Contains([]string{"Provider", "UsesLayer2", "HasLocalProvider"}, expr.Sel.Name) {
+			t.Errorf("%s: ask a function in mode.go instead of %s",
+				source.positions.Position(expr.Pos()), types.ExprString(expr))
+		}
+	})
+}
+
 // packageSource is the code of this package, without its tests.
 type packageSource struct {
 	positions *token.FileSet

@@ -23,7 +23,7 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 	}
 	request := buildRequest(facts)
 	addr.prepareClaim(l.unfinished[place.IP], state.Orders[place.IP], l.lead.readyAt, now)
-	request.Sparing = !l.cfg.Local && addr.refusals.isOld(now)
+	request.Sparing = l.cfg.hasQuota() && addr.refusals.isOld(now)
 
 	if facts.isKnownElsewhere() {
 		l.lead.orderedAt = now // A ticket probably follows at once, so updateLog holds other entries back.

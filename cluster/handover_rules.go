@@ -66,7 +66,8 @@ type leaderFacts struct {
 	now     time.Time
 	leaders []placement.Candidate // the members that can lead, best first: usually the holder, see placement.Leaders
 
-	isStopping bool
+	targetMustLead bool // see Config.targetMustLead
+	isStopping     bool
 	// isBusy says that a handover is running, or that an entry or an order would be lost with this term.
 	isBusy bool
 	// isAtRest says that every address is where it belongs, and needsOtherLeader that one waits for what this node
@@ -223,7 +224,7 @@ func (f leaderFacts) mayHandOverByRank() bool {
 	switch {
 	case !f.isAtRest:
 		return false // An election would delay the work that is under way.
-	case f.Local && slices.ContainsFunc(f.Placements, waitsForTimer):
+	case f.targetMustLead && slices.ContainsFunc(f.Placements, waitsForTimer):
 		return false // A failover is about to begin, and this node may have been handed the leadership as its target.
 	case !f.hasStrandedAddress():
 		return true

@@ -66,7 +66,8 @@ func TestChooseLeader(t *testing.T) {
 			f.Placements[0].Reason = fsm.Reason{Code: fsm.ReasonIneligible, Cause: fsm.ReasonDrained}
 		}
 		localWait change = func(_ *handoverRules, f *leaderFacts) {
-			f.Local, f.Placements[0].Leave, f.Placements[0].Next = true, true, f.now.Add(time.Second)
+			f.targetMustLead = true
+			f.Placements[0].Leave, f.Placements[0].Next = true, f.now.Add(time.Second)
 		}
 	)
 	wait := func(d time.Duration) change { return func(_ *handoverRules, f *leaderFacts) { f.now = f.now.Add(d) } }

@@ -80,7 +80,8 @@ func (n *Node) explainOrigin(order *fsm.Order, fromInstance string, term uint64)
 		order.From = n.nameOfInstance(fromInstance)
 		order.FormerMember = n.replica.State().FormerMemberWith(fromInstance).Name
 	}
-	if n.cfg.Local && order.Code == fsm.MoveDrift && fromInstance == "" && n.replica.State().Claims[order.IP].Term < term {
+	isNowhere := order.Code == fsm.MoveDrift && fromInstance == ""
+	if n.cfg.claimMayEndWithTerm() && isNowhere && n.replica.State().Claims[order.IP].Term < term {
 		// The address was not necessarily moved away: the provider cannot tell the holder, or this machine released the
 		// address when its last term ended.
 		order.From = n.cfg.Member.Name

@@ -62,7 +62,7 @@ func (l *loop) loadMemory(ip netip.Addr, state fsm.State) assigner.Memory {
 // buildMemory returns what the moves in the log say about the earlier claims of ip.
 func (l *loop) buildMemory(ip netip.Addr, state fsm.State) assigner.Memory {
 	var memory assigner.Memory
-	if l.cfg.Local {
+	if l.cfg.claimsOnlyForItself() {
 		return memory // Each leader claims only for itself, so this leader has no former leader's move to follow.
 	}
 	moves := state.Transitions

@@ -66,7 +66,7 @@ func (l *loop) startReviewIfDue() {
 
 // readAllHolders returns the instance of each floating IP, or "" where the cloud has not named one in time.
 func (n *Node) readAllHolders(ctx context.Context) []string {
-	if n.cfg.Claimer == nil || n.cfg.Local || len(n.replica.Others()) == 0 {
+	if n.cfg.Claimer == nil || !n.cfg.readsHolderFromCloud() || len(n.replica.Others()) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, recoverySearchTimeout)

@@ -20,15 +20,16 @@ type selfReport struct {
 	member fsm.Member
 	report fsm.Report
 	faults [numCauses]writeFault
-	local  bool // the holder of an address must be able to write
+	// mustWrite says that this node can hold an address only if it can write: see Config.claimsOnlyForItself.
+	mustWrite bool
 }
 
 // init sets the first report of this process.
-func (s *selfReport) init(member fsm.Member, boot string, local bool) {
-	s.member, s.local = member, local
+func (s *selfReport) init(member fsm.Member, boot string, mustWrite bool) {
+	s.member, s.mustWrite = member, mustWrite
 	s.report = fsm.Report{
 		Member: member.ID, Boot: boot, Seq: 1,
-		Health: fsm.HealthUnknown, Priority: member.Priority, CanHold: !local,
+		Health: fsm.HealthUnknown, Priority: member.Priority, CanHold: !mustWrite,
 	}
 	if member.Role == fsm.RoleWitness {
 		s.report.Health = fsm.HealthOK
@@ -147,7 +148,7 @@ func (s *selfReport) storeFault(cause faultCause, fault writeFault) bool {
 		report.ClaimCause, report.ClaimCauseKey = first.cause.Text, string(first.cause.Key)
 		report.AwaitsAddress = first.awaitsAddress
 		// A node that only cannot write may have an address if others can write for it.
-		report.CanHold = !s.local && s.faults[causeDisk].text == ""
+		report.CanHold = !s.mustWrite && s.faults[causeDisk].text == ""
 	})
 	return changed
 }

@@ -24,7 +24,7 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 		l.noteFoundElsewhere(a, o.IP, out.From, now)
 	}
 	was := a.lastCause
-	a.noteFailure(o, out, err, !l.cfg.Local, now) // Only a cloud limits the requests.
+	a.noteFailure(o, out, err, l.cfg.hasQuota(), now)
 	delay := retryDelay(a.failures, now.Sub(a.failingSince), err)
 	isCauseOpen := l.self.faultOf(causeClaim) == "" || l.selfTest.hasNewOption(o.IP, l.published.Load().decision)
 	switch {

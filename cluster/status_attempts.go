@@ -51,7 +51,7 @@ func (l *loop) addEarlierAttempts(o fsm.Order) fsm.Order {
 		return o
 	}
 	elect := first.Elect
-	if l.cfg.Local { // The handover to the target is a part of each move.
+	if l.cfg.targetMustLead() { // The handover to the target is a part of each move.
 		elect = max(elect, o.Elect)
 	}
 	o.Earlier = max(0, first.Earlier+o.At.Sub(first.At)-(elect-first.Elect))
