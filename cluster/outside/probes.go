@@ -151,7 +151,8 @@ func (w *Watcher) addProbeResults(report *fsm.Outside, now time.Time) (needsQuic
 			needsQuickRound = needsQuickRound || target.chooseAPIInterval(false) == quickInterval
 		} else {
 			peer := w.peers[probe.Member]
-			if probe.Result = peer.findResult(target, now); probe.Result == fsm.ProbeSilent {
+			probe.Result = peer.findResult(target, now)
+			if probe.Result == fsm.ProbeSilent {
 				probe.Cleared = peer.answeredStopCount
 			}
 			if delaysSteady && probe.Result == fsm.ProbeSteady && target.history.reported == fsm.ProbeAnswered {

@@ -95,7 +95,8 @@ func (w *Watcher) sampleTraffic(now time.Time) {
 	}
 	traffic.byPort = byPort
 	sample, err := w.network.Sample(query)
-	if traffic.hidden = err != nil; traffic.hidden {
+	traffic.hidden = err != nil
+	if traffic.hidden {
 		return
 	}
 	summaries := traffic.addSample(sample, now)

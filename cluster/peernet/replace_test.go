@@ -32,7 +32,8 @@ func (l *line) ping(t *testing.T) {
 	for {
 		if l.conn == nil {
 			var err error
-			if l.conn, err = l.from.dialPeer(t.Context(), l.proto, l.to.addr, l.id); err != nil {
+			l.conn, err = l.from.dialPeer(t.Context(), l.proto, l.to.addr, l.id)
+			if err != nil {
 				t.Fatalf("refused: %v", err)
 			}
 		}

@@ -142,7 +142,8 @@ func (d *stepped) setHealth(t *testing.T, health string) {
 		return
 	}
 	var err error
-	if d.server, err = new(net.ListenConfig).Listen(t.Context(), "tcp", d.web); err != nil {
+	d.server, err = new(net.ListenConfig).Listen(t.Context(), "tcp", d.web)
+	if err != nil {
 		t.Fatal(err)
 	}
 }
