@@ -32,19 +32,23 @@ func TestWarningsOfMembers(t *testing.T) {
 	}{
 		"its checks say why": {
 			view.Member{State: view.StateFault, Reason: "lb1 is in FAULT: web"},
-			fsm.HealthFault, []string{"the check web fails on lb1: no answer"},
+			fsm.HealthFault,
+			[]string{"the check web fails on lb1: no answer"},
 		},
 		"its checks do not": {
 			view.Member{State: view.StateFault, Reason: "lb1 cannot claim: 401"},
-			fsm.HealthDegraded, []string{"the check web fails on lb1: no answer", "lb1 cannot claim: 401"},
+			fsm.HealthDegraded,
+			[]string{"the check web fails on lb1: no answer", "lb1 cannot claim: 401"},
 		},
 		"gone with a failing check": {
 			view.Member{State: view.StateUnreachable, Reason: "lb1 does not answer"},
-			fsm.HealthFault, []string{"lb1 does not answer"},
+			fsm.HealthFault,
+			[]string{"lb1 does not answer"},
 		},
 		"switched off": {
 			view.Member{State: view.StateUnreachable, Off: true, Reason: "lb1 does not answer"},
-			fsm.HealthFault, []string{},
+			fsm.HealthFault,
+			[]string{},
 		},
 	} {
 		s := viewtest.Status(now)
