@@ -24,13 +24,13 @@ jobs:
         # All parts but aws, which needs micromamba. vulncheck runs below, with the Go that builds the packages.
         part: [docker, race, e2e, sim, reproducible, fuzz, systemd, migration, recipes, containers, histories, lab, outside, mutants]
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # Tests build the previous release from the history.
           persist-credentials: false
       - id: go
         run: sed -nE 's/^toolchain go([0-9]+\.[0-9]+).*/version=\1/p' go.mod >>"$GITHUB_OUTPUT"
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: ${{ steps.go.outputs.version }}
           check-latest: true
@@ -49,13 +49,13 @@ jobs:
       contents: write # to create the release
       packages: write # to publish the image
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The version comes from the tags and the history.
           persist-credentials: false
       - id: go
         run: sed -nE 's/^toolchain go([0-9]+\.[0-9]+).*/version=\1/p' go.mod >>"$GITHUB_OUTPUT"
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: ${{ steps.go.outputs.version }}
           check-latest: true

@@ -16,11 +16,11 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 75 # The caches are cold here. Two cores then need 20 minutes, and slow ones twice as long.
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # Tests build the previous release from the history.
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
           cache: false # The gate runs as root, whose caches this action does not save.
@@ -38,10 +38,10 @@ jobs:
     env:
       GOTOOLCHAIN: local # Otherwise Go would fetch the toolchain that go.mod names.
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           check-latest: true
