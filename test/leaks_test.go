@@ -146,31 +146,38 @@ func TestE2ENoSecretLeaks(t *testing.T) {
 	}
 }
 
-// TestE2EStoredQueriesAreNotShown: the previous release has stored the queries of checks, and one member still runs it.
+// releaseStoringQueries is the last release that has stored the queries of checks in its data directory.
+const releaseStoringQueries = "82c5c362"
+
+// TestE2EStoredQueriesAreNotShown: an older release has stored the queries of checks, and all members are upgraded.
 func TestE2EStoredQueriesAreNotShown(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel() // It mostly waits.
-	previous := filepath.Join(t.TempDir(), "buoy")
-	if err := releases.Build(t.Context(), "..", releases.Newest, previous); err != nil {
+	older := filepath.Join(t.TempDir(), "buoy")
+	if err := releases.Build(t.Context(), "..", releaseStoringQueries, older); err != nil {
 		t.Fatal(err)
 	}
-	p := newPlantedSite(t, previous, "digitalocean")
+	p := newPlantedSite(t, older, "digitalocean")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*stepTimeout)
 	defer cancel()
 	p.form(ctx)
 	p.fail("app-lb1")
 	p.must(sandboxtest.WaitState(ctx, p.w, "lb2", view.StateMaster))
-	p.await(ctx, "the previous release to store the query", func() bool {
+	p.await(ctx, "the older release to store the query", func() bool {
 		faults, _ := os.ReadFile(filepath.Join(p.w.Node("lb2").Dir, "data", "faults.json"))
 		return strings.Contains(string(faults), plantedPrefix+"check-query")
 	})
 
-	// First the upgraded member shows the view of an older leader. Then its own, and that of an upgraded leader.
-	for _, name := range []string{"lb3", "lb2"} {
-		n := p.w.Node(name)
+	// That release must not share a cluster with this one, so all members stop before the first one starts again.
+	for _, n := range p.w.Nodes() {
 		p.must(n.Daemon.Stop(ctx))
+	}
+	for _, n := range p.w.Nodes() {
 		p.installBinary(n, testutil.Buoy(t))
 		p.must(n.StartDaemon(ctx))
+	}
+	for _, name := range []string{"lb3", "lb2"} {
+		n := p.w.Node(name)
 		shown := ""
 		p.await(ctx, name+" to show the failed check", func() bool {
 			shown = ""

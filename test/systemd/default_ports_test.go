@@ -328,7 +328,7 @@ func TestHistoryDefaultsWithUnreadableFile(t *testing.T) {
 }
 
 func TestHistoryDefaultsBesideThePreviousRelease(t *testing.T) {
-	h := installByHand(t, "timing: lan\n", "/buoy-health")
+	h := installByHand(t, "", "/buoy-health")
 	deb := packPreviousRelease(t, "released.deb")
 	for _, m := range h.machines[1:] {
 		m.copyToHome(deb)

@@ -240,7 +240,7 @@ func TestHistoryManyAddressesUpgrade(t *testing.T) {
 	}
 	transfer(lb1)
 	install("buoy_*.deb", lb2)
-	transfer(lb2) // The previous release takes long to remove the addresses.
+	s.wantMove("from the previous release", lb1, lb2, func() { transfer(lb2) })
 	s.wantMove("to the previous release", lb2, lb1, func() { transfer(lb1) })
 	install("buoy_*.deb", witness, lb1)
 	transfer(lb1)

@@ -243,7 +243,7 @@ func beginLastingDoubt(t *testing.T) *outageScene {
 	return s
 }
 
-// TestHistoryOutageBesideThePreviousRelease: only the holder has been upgraded, so no standby would send the alert.
+// TestHistoryOutageBesideThePreviousRelease: only the holder has been upgraded.
 func TestHistoryOutageBesideThePreviousRelease(t *testing.T) {
 	s := newOutageScene(t)
 	s.goBackOn(s.listStandbys())

@@ -77,7 +77,7 @@ func TestHistoryPrometheusWithoutAQuorum(t *testing.T) {
 	s.awaitValue("count(buoy_clients_served)", 1)
 }
 
-// TestHistoryPrometheusDuringAnUpgrade has one member with the verdict, and two of the previous release.
+// TestHistoryPrometheusDuringAnUpgrade has one member of this release, and two of the previous one.
 func TestHistoryPrometheusDuringAnUpgrade(t *testing.T) {
 	s := monitorDroplets(t)
 	upgraded, deb := s.machines[2], packPreviousRelease(t, "released.deb")
@@ -91,10 +91,10 @@ func TestHistoryPrometheusDuringAnUpgrade(t *testing.T) {
 	s.awaitValue(`count(buoy_info)`, 3)
 	upgraded.addFirewallRules("input tcp dport 7400 drop", "output tcp dport 7400 drop", lostAPI,
 		"output tcp dport 80 oifname eth1 drop")
-	s.awaitValue("sum(buoy_clients_served)", 0)
+	s.awaitValue("min(buoy_clients_served)", 0)
 	s.wantServedWithoutAlert()
 	upgraded.removeFirewallRules()
-	s.awaitValue("sum(buoy_clients_served)", 1)
+	s.awaitValue("min(buoy_clients_served)", 1)
 	runOnAll(s.machines, "systemctl stop haproxy")
 	s.awaitAlert("BuoyClientsNotServed", s.awaitClient(false), time.Minute)
 }

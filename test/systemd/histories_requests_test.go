@@ -17,7 +17,7 @@ const (
 	answerLifetime = 2 * time.Second
 	// searchTime is longer than such a member looks for the holder. The lifetime begins afterwards.
 	searchTime = 2 * time.Second
-	// lookInterval is how often such a member asks the cloud for its alerts in the previous release.
+	// lookInterval is how often such a member may ask the cloud for its alerts.
 	lookInterval = 12 * time.Second
 	// requestsPerLook is how many requests that takes at Hetzner, for each address.
 	requestsPerLook = 2
@@ -36,7 +36,7 @@ func TestHistoryRequestsWithoutALeaderForOneAddress(t *testing.T) { playIsolatio
 func TestHistoryRequestsWithoutALeaderForFiveAddresses(t *testing.T) { playIsolation(t, 5) }
 
 // playIsolation cuts three members with alerts off from each other, and wants them to ask the cloud no more often
-// than the previous release does. They are at Hetzner, which lets one machine have many addresses.
+// than every lookInterval. They are at Hetzner, which lets one machine have many addresses.
 func playIsolation(t *testing.T, addresses int) {
 	t.Helper()
 	s := newScene(t)

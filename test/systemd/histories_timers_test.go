@@ -85,15 +85,14 @@ func TestHistoryPausesWithoutTiming(t *testing.T) {
 	}
 }
 
-// TestHistoryCutOffLeaderBesideThePreviousRelease cuts off a leader of this release while other members have the
-// shorter default timers of the previous one: in an upgrade, in a rollback, and if it alone has been upgraded.
+// TestHistoryCutOffLeaderBesideThePreviousRelease cuts off a leader of this release while other members run the
+// previous one: in an upgrade, in a rollback, and if it alone has been upgraded.
 func TestHistoryCutOffLeaderBesideThePreviousRelease(t *testing.T) {
 	s := setUpLayer2(newScene(t))
 	lb1, lb2, lb3 := s.machines[0], s.machines[1], s.machines[2]
 	deb := packPreviousRelease(t, "released.deb")
 	for _, m := range s.machines {
 		m.copyToHome(deb)
-		m.run("sed -i /^timing:/d /etc/buoy/buoy.yaml")
 	}
 	install := func(file string, machines ...*machine) {
 		for _, m := range machines {

@@ -87,7 +87,7 @@ func (m *machine) closesNewConfig(recipe string) {
 }
 
 // TestRecipesUpgradeOnLayer2 forms a cluster of the previous release with examples/ansible, and upgrades it in the same
-// way. No buoy.yaml has the key timing, so the members' timers differ meanwhile.
+// way.
 func TestRecipesUpgradeOnLayer2(t *testing.T) {
 	s := onLayer2(t)
 	secret, deb := newSecret(t), packPreviousRelease(t, "released.deb")
@@ -118,7 +118,6 @@ ansible_connection: local
 	}
 	s.awaitGreen()
 	s.awaitServedBy("lb1")
-	runOnAll(s.machines, "buoy check | grep 'heartbeat 300ms'")
 
 	client := startPollingClient(t, s.deliver)
 	for _, m := range s.machines {

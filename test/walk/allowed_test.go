@@ -93,8 +93,6 @@ func (j *judge) findExcuse(rescuers []*machine) (excuse string) {
 		_, holder := j.findUnserved()
 		canKeepAddress := func(rescuer *machine) bool { return rescuer.canWrite() || holder.canReach(rescuer) }
 		switch {
-		case leader != nil && leader.isPrevious:
-			excuse = "the previous release leads: TestSimBesideThePreviousRelease compares it with itself"
 		case holder == nil:
 		case j.isPardoned(holder):
 			excuse = "an operator has transferred the address in spite of the failure"

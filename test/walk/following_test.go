@@ -366,30 +366,17 @@ func TestSimWhetherClientsFollow(t *testing.T) {
 	playOnFirstShapes(t, moreFollowingClients)
 }
 
-// testFollowingBesideThePreviousRelease wants no warning about the clients of a holder of that release, and wants a
-// standby of that release to do no harm.
+// testFollowingBesideThePreviousRelease wants the clients of a holder of that release to be missed at the next holder,
+// and the other way round.
 func testFollowingBesideThePreviousRelease(t *testing.T) {
-	layout := mailingThree[0]
-	layout.previous = []string{"lb1"}
-	withSite(t, layout, func(s *site) {
-		s.loseClientsAtDrain()
-		s.wantNoMissingClients(70 * time.Second)
-		s.setClientGap(0)
-		s.advance(10 * time.Second)
-		s.setClientGap(noClients)
-		s.mustRequest(fsm.RequestTransfer, s.lb(3))
-		s.wantHolder(s.lb(3), 5*time.Second)
-		s.wantMissingClientsAfter(time.Minute, s.lb(3))
-
-		s.mustRequest(fsm.RequestUndrain, s.lb(1))
-		s.advance(settle)
-		for _, m := range []*machine{s.lb(1), s.lb(2)} {
-			s.mustRequest(fsm.RequestTransfer, m)
-			s.wantHolder(m, 5*time.Second)
-			s.advance(time.Second)
-			s.wantNoMissingClients(70 * time.Second)
-		}
-	})
+	for _, previous := range []string{"lb1", "lb2"} {
+		layout := mailingThree[0]
+		layout.previous = []string{previous}
+		withSite(t, layout, func(s *site) {
+			s.loseClientsAtDrain()
+			s.wantMissingClientsAfter(time.Minute, s.lb(2))
+		})
+	}
 }
 
 func playOnFirstShapes(t *testing.T, histories []history) {

@@ -82,21 +82,22 @@ var differentTimers = []history{
 }
 
 // upgradeAndRollBack changes the release of one member after the other, the holder last, and cuts the holder off after
-// each change. No buoy.yaml has the key timing, so each release has its own default.
+// each change.
 func upgradeAndRollBack(s *site) {
-	install := func(m *machine, isPrevious bool, heartbeat time.Duration) {
+	install := func(m *machine, isPrevious bool) {
 		s.locked(func() { m.isPrevious = isPrevious })
-		m.restartWithHeartbeat(heartbeat)
+		m.restartDaemon(time.Second)
+		s.advance(settle)
 		s.cutOffHolder()
 		s.cutOffAfterFailbacks()
 	}
 	for _, m := range slices.Backward(s.machines[:3]) {
-		install(m, false, setupHeartbeat)
+		install(m, false)
 	}
 	for _, m := range slices.Backward(s.machines[:3]) {
-		install(m, true, lanHeartbeat)
+		install(m, true)
 	}
-	install(s.lb(1), false, setupHeartbeat) // Only the preferred balancer is upgraded.
+	install(s.lb(1), false) // Only the preferred balancer is upgraded.
 }
 
 // restartWithHeartbeat restarts the daemon with other timers, and lets the cluster come to rest.

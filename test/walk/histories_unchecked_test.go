@@ -138,8 +138,7 @@ var uncheckedHistories = []history{
 	}},
 }
 
-// testUncheckedBesideThePreviousRelease wants a trial to end at a member of the previous release too. That release lets
-// the former holder preempt, until that holder is damped.
+// testUncheckedBesideThePreviousRelease wants a trial to end at a member of the previous release too.
 func testUncheckedBesideThePreviousRelease(t *testing.T) {
 	for _, sh := range withoutChecks(threeRanked, threeRanked.withProvider(layer2)) {
 		sh.previous = []string{"lb2", "lb3"}
@@ -150,7 +149,7 @@ func testUncheckedBesideThePreviousRelease(t *testing.T) {
 			s.advance(8 * time.Minute)
 			s.wantServed(time.Second)
 			moves := s.movesSince(began, s.ips[0])
-			if t.Log(moves); len(moves) > 3 {
+			if t.Log(moves); len(moves) > 1 {
 				s.failf("restless: %v", moves)
 			}
 		})

@@ -21,26 +21,6 @@ import previous "github.com/buoy-lb/buoy/test/walk/previous/test/walk/daemon"
 func init() { startPrevious = previous.Start }
 `
 
-// previousGuard replaces daemon/guard.go for the previous release, which expects its Claimer to be the guard too.
-const previousGuard = `package daemon
-
-import (
-	"github.com/buoy-lb/buoy/test/walk/host"
-	"github.com/buoy-lb/buoy/test/walk/previous/cluster"
-)
-
-func setGuard(cfg *cluster.Config, guard host.Guard) {
-	cfg.Claimer = struct {
-		cluster.Claimer
-		host.Guard
-	}{cfg.Claimer, guard}
-}
-
-func setManual(*cluster.Config, host.Machine) {}
-
-func setInterfaces(*cluster.Config, host.Machine) {}
-`
-
 // TestSimBesideThePreviousRelease wants a cluster of two releases neither to fight, nor to lose a failover that the previous release
 // makes. It compiles itself again with the source of that release.
 func TestSimBesideThePreviousRelease(t *testing.T) {
@@ -73,9 +53,9 @@ func TestSimBesideThePreviousRelease(t *testing.T) {
 		s.previous = []string{"lb1"}
 		withSite(t, s, keepBesideThePreviousRelease)
 	})
-	t.Run("default timers", func(t *testing.T) {
+	t.Run("upgrade and rollback", func(t *testing.T) {
 		s := onLayer2
-		s.previous = []string{"lb1", "lb2", "lb3"}
+		s.previous, s.heartbeat = []string{"lb1", "lb2", "lb3"}, setupHeartbeat
 		withSite(t, s, upgradeAndRollBack)
 	})
 	t.Run("many addresses", func(t *testing.T) {
@@ -157,13 +137,8 @@ func compareReleases(t *testing.T, h history, n uint64) {
 func runWithPrevious(t *testing.T) {
 	overlay, err := variant.OverlayPrevious(t.Context(), "../..", t.TempDir(), variant.Embedding{
 		Below: "test/walk/previous", Ours: "test/walk/daemon",
-		Theirs: []string{
-			"cluster", "fsm", "internal/diskspeed", "internal/keep", "internal/reclaim", "internal/textfile", "internal/view",
-		},
-		Add: map[string]string{
-			"test/walk/register_test.go":                   registerPrevious,
-			"test/walk/previous/test/walk/daemon/guard.go": previousGuard,
-		},
+		Theirs: []string{"cluster", "fsm", "internal/diskspeed", "internal/view"},
+		Add:    map[string]string{"test/walk/register_test.go": registerPrevious},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -51,11 +51,9 @@ func Start(m host.Machine) (host.Daemon, error) {
 	if m.Warnings != nil {
 		cfg.Warnings = func() []view.Finding { return convert[[]view.Finding](m.Warnings()) }
 	}
-	if m.Guard != nil {
-		setGuard(&cfg, m.Guard)
-	}
-	setManual(&cfg, m)
-	setInterfaces(&cfg, m)
+	cfg.Guard = m.Guard
+	cfg.Manual, _ = m.Provider.(cluster.ManualAddresses)
+	cfg.Interfaces, cfg.Outside.HasCarrier = convert[*fsm.Interfaces](m.Interfaces), m.Outside.HasCarrier
 	cfg.Compare = func(ctx context.Context, ip, _ netip.Addr, _ []uint16) placement.Round {
 		return convert[placement.Round](m.Compare(ctx, ip))
 	}

@@ -29,7 +29,6 @@ type (
 	Contact        = fsm.Contact
 	Event          = fsm.Event
 	Finding        = view.Finding
-	Guard          = cluster.Guard
 	LostAnswer     = fsm.LostAnswer
 	LostQuery      = fsm.LostQuery
 	Membership     = fsm.Membership
@@ -58,7 +57,7 @@ type Machine struct {
 	MaxPerInstance      int
 	SelfTestProvesWrite bool
 	// Guard is nil unless the machine has keep_without_majority.
-	Guard Guard
+	Guard cluster.Guard
 	// Interfaces is nil unless the machine has other_interfaces.
 	Interfaces *fsm.Interfaces
 
