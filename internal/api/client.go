@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/internal/oneline"
-	"github.com/buoy-lb/buoy/internal/redact"
 )
 
 const (
@@ -32,10 +31,9 @@ type remote struct {
 	local   bool              // the node is this machine's daemon
 }
 
-// cleanText returns a text of the answer without control characters, and without the queries that the previous release
-// leaves in the outputs of checks. Line breaks are kept only for this machine's daemon.
+// cleanText returns a text of the answer without control characters. Line breaks are kept only for this machine's
+// daemon.
 func (r remote) cleanText(text string) string {
-	text = redact.WithoutQueries(text)
 	if r.local {
 		return oneline.CleanLines(text)
 	}
