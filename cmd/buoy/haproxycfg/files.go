@@ -81,13 +81,15 @@ func readFiles(files []fileVersion) (string, error) {
 
 // loadFiles reads the configuration files that HAProxy's arguments name.
 func (r *Running) loadFiles(paths []string) (err error) {
-	if r.files, err = listFiles(paths); err != nil {
+	r.files, err = listFiles(paths)
+	if err != nil {
 		return err
 	}
 	if len(r.files) == 0 {
 		return errors.New("its arguments name no configuration file")
 	}
-	if r.content, err = readFiles(r.files); err != nil {
+	r.content, err = readFiles(r.files)
+	if err != nil {
 		return err
 	}
 	r.Path = r.files[0].path
