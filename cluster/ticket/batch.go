@@ -107,7 +107,7 @@ func (ts *Tickets) closeBatch(b *batch) (orders []fsm.Order) {
 			orders = append(orders, *w.order)
 		}
 	}
-	// The previous release reads only the first order, which is therefore that of the first address.
+	// The first order is stored in Ticket.Order, which is for the first address in every release.
 	if first := slices.IndexFunc(orders, func(order fsm.Order) bool { return !order.Other }); first > 0 {
 		orders[0], orders[first] = orders[first], orders[0]
 	}

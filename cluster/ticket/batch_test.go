@@ -146,7 +146,7 @@ func TestOrdersThatFitIntoNoEntryGetSeveralTickets(t *testing.T) {
 	})
 }
 
-// TestOrderOfTheFirstAddressComesFirst: the previous release knows only the field Order.
+// TestOrderOfTheFirstAddressComesFirst: the field Order is for the first address in every release.
 func TestOrderOfTheFirstAddressComesFirst(t *testing.T) {
 	leading(t, func(t *testing.T, m *machine) {
 		var wg sync.WaitGroup

@@ -142,7 +142,7 @@ tests:
           - {labels: '{cluster="web"}', value: 100}
 
   # No member has the verdict. They die in minute 5.
-  - name: an earlier release
+  - name: members without a verdict
     interval: 15s
     input_series:
       - {series: 'up{instance="lb1"}', values: '1x19 0x19'}

@@ -96,7 +96,7 @@ func (a *Alerts) addOtherAlerts(answer *Answer, counts func(alertKey) bool) {
 	}
 }
 
-// askMembers returns the answers of the other members, by name. A member of the previous release gives none.
+// askMembers returns the answers of the other members, by name.
 func askMembers(ctx context.Context, cluster Cluster, status view.Diagnosis) map[string]Answer {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
