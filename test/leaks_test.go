@@ -146,15 +146,12 @@ func TestE2ENoSecretLeaks(t *testing.T) {
 	}
 }
 
-// releaseStoringQueries is the last release that has stored the queries of checks in its data directory.
-const releaseStoringQueries = "82c5c362"
-
 // TestE2EStoredQueriesAreNotShown: an older release has stored the queries of checks, and all members are upgraded.
 func TestE2EStoredQueriesAreNotShown(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel() // It mostly waits.
 	older := filepath.Join(t.TempDir(), "buoy")
-	if err := releases.Build(t.Context(), "..", releaseStoringQueries, older); err != nil {
+	if err := releases.Build(t.Context(), "..", releases.StoringQueries, older); err != nil {
 		t.Fatal(err)
 	}
 	p := newPlantedSite(t, older, "digitalocean")
