@@ -62,7 +62,7 @@ func TestRefusalIsDiagnosed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var calls []string
-				d := doctor{stub: stub{holder: elsewhere, claim: func(context.Context) (string, error) { return "", refusal }}, diagnosis: c.diagnosis, calls: &calls}
+				d := doctor{holder: elsewhere, claim: func(context.Context) (string, error) { return "", refusal }, diagnosis: c.diagnosis, calls: &calls}
 				claimer := assignertest.NewCaller(d, nil)
 				for _, want := range []assigner.Class{c.now, c.later} {
 					calls = nil
@@ -85,10 +85,11 @@ func TestRoutineChecksAreMarked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls []string
 		holder, broken := "lb1", error(nil)
-		d := doctor{calls: &calls, stub: stub{
+		d := doctor{
+			calls:  &calls,
 			holder: func() (assigner.Holding, error) { return assigner.Holding{Instance: holder}, broken },
 			claim:  func(context.Context) (string, error) { holder = "lb1"; return "", nil },
-		}}
+		}
 		claimer := assignertest.NewCaller(d, nil)
 		for i, step := range []struct {
 			after   time.Duration

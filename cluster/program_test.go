@@ -154,8 +154,8 @@ func TestLateHeartbeatDoesNotReviveACrashedHolder(t *testing.T) {
 	threeWithPrograms(t, func(t *testing.T, w *world) {
 		lb1, lb2 := w.nodes["lb1"], w.nodes["lb2"]
 		heartbeat := &raft.AppendEntriesRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(lb1.member.ID)},
-			Term:      lb1.replica.Raft.CurrentTerm(),
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(lb1.member.ID),
+			Term: lb1.replica.Raft.CurrentTerm(),
 		}
 		waitForEnd := lb1.killDaemonAsync()
 		defer waitForEnd()

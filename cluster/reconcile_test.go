@@ -35,7 +35,7 @@ func nodeWithoutRaft() *Node {
 		log: hclog.NewNullLogger(), boot: "this process", storeTimes: ticket.NewStoreTimes("this process"),
 		calls: make(chan func(*loop), 64), stopped: make(chan struct{}),
 	}
-	n.replica = &replica.Replica{Options: replica.Options{Member: n.cfg.Member, Log: n.log}, FSM: fsm.New()}
+	n.replica = &replica.Replica{Member: n.cfg.Member, Log: n.log, FSM: fsm.New()}
 	n.Members = membership.New(n.replica, membership.Options{})
 	n.transport = election.New(nil, election.Options{Replica: n.replica})
 	return n

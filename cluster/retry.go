@@ -54,8 +54,7 @@ func retryDelay(failures int, failing time.Duration, err error) time.Duration {
 	if failures > 3 {
 		delay = time.Duration(float64(delay) * (0.9 + 0.2*rand.Float64()))
 	}
-	var cloudErr *assigner.Error
-	if errors.As(err, &cloudErr) {
+	if cloudErr, ok := errors.AsType[*assigner.Error](err); ok {
 		delay = max(delay, cloudErr.RetryAfter)
 	}
 	return delay

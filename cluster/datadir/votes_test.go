@@ -65,8 +65,8 @@ func TestCrashDuringVoteAllowsNoSecondVote(t *testing.T) {
 		there.Connect("lb1", here)
 		var answer raft.RequestVoteResponse
 		must(there.RequestVote("lb1", "lb1", &raft.RequestVoteRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("lb3"), Addr: []byte("lb3")},
-			Term:      7, LastLogIndex: 1, LastLogTerm: 1,
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("lb3"), Addr: []byte("lb3"),
+			Term: 7, LastLogIndex: 1, LastLogTerm: 1,
 		}, &answer))
 		if answer.Granted {
 			t.Errorf("after a crash %d writes into a vote, lb1 votes for a candidate that lacks a committed entry", writes)

@@ -14,7 +14,7 @@ import (
 func TestHeartbeatsEndALoss(t *testing.T) {
 	timing := Timing{Heartbeat: time.Hour, Election: time.Hour, Lease: time.Hour}
 	links := New(nil, Options{Replica: &replica.Replica{}, Timing: timing, Changed: func() {}})
-	heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("lb1")}, Term: 1}
+	heartbeat := &raft.AppendEntriesRequest{ID: []byte("lb1"), Term: 1}
 	links.noteLeader(heartbeat)
 	links.lost["lb1"], links.lost["lb2"] = Loss{}, Loss{}
 	links.noteLeader(heartbeat)

@@ -46,7 +46,7 @@ func TestLargeSiteDelaysOnlySteadyResults(t *testing.T) {
 	w, now := &Watcher{peers: map[string]*peerBalancer{"lb2": {}}}, time.Now()
 	for port := range uint16(manyTargets + 1) {
 		w.targets = append(w.targets, probeTarget{
-			probeKey: probeKey{port: port + 1}, daemon: daemonRun{member: "lb2"}, loggedAsWorking: true, history: &probeHistory{assumedUp: true},
+			port: port + 1, daemon: daemonRun{member: "lb2"}, loggedAsWorking: true, history: &probeHistory{assumedUp: true},
 		})
 	}
 	want := func(after time.Duration, results ...fsm.ProbeResult) {

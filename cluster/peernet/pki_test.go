@@ -220,8 +220,7 @@ func TestLoadPKIErrors(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := LoadPKI(c.files)
-			var se *textfile.Error
-			if !errors.As(err, &se) {
+			if _, ok := errors.AsType[*textfile.Error](err); !ok {
 				t.Fatalf("%T %v, want a *textfile.Error", err, err)
 			}
 			for _, want := range c.want {

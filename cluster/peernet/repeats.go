@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -84,14 +85,15 @@ func (q *quietLogger) Warn(msg string, args ...any) { q.logLimited(hclog.Debug, 
 
 // logLimited logs msg unless it was logged for the same member within the last minute.
 func (q *quietLogger) logLimited(level hclog.Level, msg string, args []any) {
-	kind := msg
+	var kind strings.Builder
+	kind.WriteString(msg)
 	for i := 0; i+1 < len(args); i += 2 {
 		if args[i] == "peer" || args[i] == "target" || args[i] == "server-id" {
-			kind += fmt.Sprint(args[i+1])
+			fmt.Fprint(&kind, args[i+1])
 			level = hclog.Debug
 		}
 	}
-	if q.limiter.countMessage(kind) > 0 {
+	if q.limiter.countMessage(kind.String()) > 0 {
 		q.out.Log(level, msg, args...)
 	}
 }

@@ -59,8 +59,7 @@ func TestParseSecrets(t *testing.T) {
 				return
 			}
 			wantError(t, err, c.want)
-			var se *textfile.Error
-			if !errors.As(err, &se) {
+			if _, ok := errors.AsType[*textfile.Error](err); !ok {
 				t.Fatalf("%T, want a *textfile.Error", err)
 			}
 			for line := range strings.Lines(c.in) {

@@ -19,7 +19,7 @@ import (
 const maxAssignTimeout = time.Hour
 
 func newAssignCommand(g *globals) *cobra.Command {
-	o := assignCommand{account: account{globals: g}}
+	o := assignCommand{globals: g}
 	cmd := &cobra.Command{
 		Use:   "assign IP DROPLET_ID",
 		Short: "Move a DigitalOcean reserved IP to a droplet, once",

@@ -94,8 +94,7 @@ func runScripts(t *testing.T, dir string) {
 // cmdExit runs a command and requires an exit code: exit 2 buoy nonsense.
 func cmdExit(ts *testscript.TestScript, _ bool, args []string) {
 	got, err := 0, ts.Exec(args[1], args[2:]...)
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		got = exit.ExitCode()
 	} else {
 		ts.Check(err)

@@ -32,7 +32,7 @@ const (
 )
 
 func newProbeCommand(g *globals) *cobra.Command {
-	o := probeCommand{account: account{globals: g}}
+	o := probeCommand{globals: g}
 	cmd := &cobra.Command{
 		Use:   "probe IP --between ID1,ID2",
 		Short: "Measure how long the cloud takes to move a floating IP",

@@ -17,7 +17,7 @@ func TestOtherWordsLeadToCommands(t *testing.T) {
 	}
 	var seen []string
 	for _, o := range commandSuggestions {
-		for _, word := range strings.Fields(o.words) {
+		for word := range strings.FieldsSeq(o.words) {
 			if exists(word) || slices.Contains(seen, word) {
 				t.Errorf("%s is a command, or there twice", word)
 			}
@@ -29,7 +29,7 @@ func TestOtherWordsLeadToCommands(t *testing.T) {
 			}
 		}
 	}
-	for _, word := range strings.Fields("logs members failover validate start stop restart failback peers test config promote maintenance") {
+	for word := range strings.FieldsSeq("logs members failover validate start stop restart failback peers test config promote maintenance") {
 		if suggestCommand(word) == "" {
 			t.Errorf("nothing is known about %s", word)
 		}

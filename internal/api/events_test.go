@@ -27,7 +27,7 @@ type changing struct {
 }
 
 func newChanging() *changing {
-	n := &changing{fakeNode: fakeNode{status: viewtest.Full().Diagnosis}}
+	n := &changing{status: viewtest.Full().Diagnosis}
 	n.holder.Store(new("lb1"))
 	return n
 }

@@ -50,7 +50,7 @@ func OpenRoutes() (*Routes, error) {
 // Lookup returns the route to the address to, as `ip route get` does. from is the sender, an address of this machine; it
 // may be the zero Addr.
 func (r *Routes) Lookup(from, to netip.Addr) (Route, error) {
-	header := nl.RtMsg{RtMsg: unix.RtMsg{Family: uint8(familyOf(to)), Dst_len: uint8(to.BitLen()), Src_len: uint8(from.BitLen())}}
+	header := nl.RtMsg{Family: uint8(familyOf(to)), Dst_len: uint8(to.BitLen()), Src_len: uint8(from.BitLen())}
 	payload := append(header.Serialize(), nl.NewRtAttr(unix.RTA_DST, to.AsSlice()).Serialize()...)
 	if from.IsValid() {
 		payload = append(payload, nl.NewRtAttr(unix.RTA_SRC, from.AsSlice()).Serialize()...)

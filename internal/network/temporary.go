@@ -140,9 +140,9 @@ func (t *TemporaryAddresses) noteRemovals() {
 // hasLocalRoute reports whether the kernel has a route that says that ip is on the interface with this index. That is
 // much cheaper to look up than the list of all addresses, of which there may be thousands. The caller holds t.mu.
 func (t *TemporaryAddresses) hasLocalRoute(index int, ip netip.Addr) bool {
-	header := nl.RtMsg{RtMsg: unix.RtMsg{
+	header := nl.RtMsg{
 		Family: uint8(familyOf(ip)), Dst_len: uint8(ip.BitLen()), Flags: unix.RTM_F_FIB_MATCH,
-	}}
+	}
 	// The first lookup names the interface, which selects the table of its VRF. Only the second works if it is down.
 	for _, via := range []int{index, 0} {
 		payload := slices.Concat(

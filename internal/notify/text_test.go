@@ -43,8 +43,8 @@ func TestAnswersOfServersStayText(t *testing.T) {
 	}
 	port := serveText(t, "554-"+words+"\r\n554 second line\r\n", false).Port
 	smtp := &mailer{
-		mailLogin: mailLogin{scheme: "smtp", host: "127.0.0.1", port: port, noTLS: true},
-		account:   newMailAccount(), from: "a@example.org", recipient: "b@example.org", redact: newRedactor(),
+		scheme: "smtp", host: "127.0.0.1", port: port, noTLS: true,
+		account: newMailAccount(), from: "a@example.org", recipient: "b@example.org", redact: newRedactor(),
 	}
 	say := func(answer string, err error) string {
 		if err != nil {

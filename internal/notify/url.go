@@ -44,7 +44,7 @@ func parseTarget(raw string) (target, error) {
 
 // parseMailURL reads smtp://[user:password@]host[:port]/?from=ADDRESS&to=ADDRESS[,ADDRESS].
 func parseMailURL(u *url.URL) (target, error) {
-	m := &mailer{mailLogin: mailLogin{scheme: u.Scheme, host: u.Hostname(), port: 587}, account: newMailAccount()}
+	m := &mailer{scheme: u.Scheme, host: u.Hostname(), port: 587, account: newMailAccount()}
 	if u.Scheme == "smtps" {
 		m.port = 465
 	}

@@ -60,9 +60,9 @@ func cleanValue(v reflect.Value, clean func(string) string) {
 	case reflect.Pointer:
 		cleanValue(v.Elem(), clean)
 	case reflect.Struct:
-		for i := range v.NumField() {
+		for _, field := range v.Fields() {
 			// The fields of an embedded struct are decoded even if its type is not exported.
-			if field := v.Field(i); field.CanSet() || field.Kind() == reflect.Struct {
+			if field.CanSet() || field.Kind() == reflect.Struct {
 				cleanValue(field, clean)
 			}
 		}

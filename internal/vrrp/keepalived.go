@@ -144,7 +144,7 @@ func readList(root string) (list movedIPs) {
 		return list
 	}
 	text, _ := textfile.Read(root+ListPath, textfile.MaxKeepalived) // After an error, no address is known.
-	for _, word := range strings.Fields(string(text)) {
+	for word := range strings.FieldsSeq(string(text)) {
 		if ip, ok := vrrpconf.ParseIP(strings.Trim(word, "[]")); ok {
 			list.ips = append(list.ips, ip)
 		}

@@ -95,7 +95,7 @@ func expandBraces(pattern string) (all []string) {
 	if at == nil {
 		return []string{pattern}
 	}
-	for _, text := range strings.Split(pattern[at[2]:at[3]], ",") {
+	for text := range strings.SplitSeq(pattern[at[2]:at[3]], ",") {
 		all = append(all, expandBraces(pattern[:at[0]]+text+pattern[at[1]:])...)
 		if len(all) > maxAlternatives {
 			break

@@ -73,7 +73,7 @@ func startMachine(t *testing.T, number int, secret string) *balancer {
 	b.writeFile("secret", secret+"\n")
 	b.writeFile("haproxy.cfg", haproxyfile.File{
 		Socket: filepath.Join(dir, "haproxy.sock"), MaxConnections: 200,
-		Site: haproxyfile.Site{Binds: []string{b.address + ":80"}, HasMonitor: true, Rules: []string{"http-request return status 200"}},
+		Binds: []string{b.address + ":80"}, HasMonitor: true, Rules: []string{"http-request return status 200"},
 	}.String())
 	b.startHAProxy()
 	return b

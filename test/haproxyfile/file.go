@@ -66,11 +66,12 @@ func (s Site) String() string {
 		frontend = append(frontend, cmp.Or(s.Route, "default_backend app"))
 		backend = formatSection("backend app", s.Backend)
 	}
-	text := formatSection("frontend www", frontend) + backend
+	var text strings.Builder
+	text.WriteString(formatSection("frontend www", frontend) + backend)
 	for _, section := range s.Sections {
-		text += "\n" + section + "\n"
+		text.WriteString("\n" + section + "\n")
 	}
-	return text
+	return text.String()
 }
 
 // formatSection indents the lines with tabs, as Debian's file does.

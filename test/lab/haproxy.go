@@ -30,10 +30,8 @@ func (b *Balancer) writeHAProxyConfig() error {
 	f := haproxyfile.File{
 		Socket: b.haproxySocket(), MaxConnections: haproxyMaxconn,
 		Global: []string{"stats socket " + b.adminSocket() + " mode 600 level admin"},
-		Site: haproxyfile.Site{
-			Binds: []string{":" + strings.Join(o.ports(), ",:")}, HasMonitor: true,
-			Backend: []string{"server app1 " + Backend + " check inter 1s"},
-		},
+		Binds:  []string{":" + strings.Join(o.ports(), ",:")}, HasMonitor: true,
+		Backend: []string{"server app1 " + Backend + " check inter 1s"},
 	}
 	if o.Light {
 		f.Global = append(f.Global, "nbthread 1")

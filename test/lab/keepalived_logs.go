@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,12 +34,12 @@ var stateLine = regexp.MustCompile(`Entering (MASTER|BACKUP|FAULT) STATE`)
 // state returns the last state that the balancer's instance has logged.
 func (b *Balancer) state() string {
 	log := b.keepalivedLog()
-	for i := len(log) - 1; i >= 0; i-- {
-		if m := stateLine.FindStringSubmatch(log[i].text); m != nil {
+	for _, l := range slices.Backward(log) {
+		if m := stateLine.FindStringSubmatch(l.text); m != nil {
 			return m[1]
 		}
 		// The line about the start of the VRRP process is no boundary: on a busy machine, that process logs its state first.
-		if strings.Contains(log[i].text, "Starting Keepalived v") {
+		if strings.Contains(l.text, "Starting Keepalived v") {
 			break
 		}
 	}

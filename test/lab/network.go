@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/buoy-lb/buoy/test/lab/checker"
 	"github.com/buoy-lb/buoy/test/lab/wire"
@@ -133,11 +134,11 @@ func (b *Balancer) connect(link Link) error {
 
 // Disconnect cuts a balancer of a light world off from links. Its interfaces keep their carrier, as virtual ones do.
 func (b *Balancer) Disconnect(links ...Link) error {
-	script := ""
+	var script strings.Builder
 	for _, link := range links {
-		script += fmt.Sprintf("ip link set %s-%s nomaster\n", link, b.Name)
+		fmt.Fprintf(&script, "ip link set %s-%s nomaster\n", link, b.Name)
 	}
-	return b.world.Shell(b.world.Router, "%s", script)
+	return b.world.Shell(b.world.Router, "%s", script.String())
 }
 
 // Reconnect ends what Disconnect began on a link.

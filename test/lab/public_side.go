@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/buoy-lb/buoy/test/lab/wire"
 )
@@ -76,22 +77,23 @@ func (b *Balancer) configurePublicSide() error {
 	if o.Public == Layer2 {
 		bits = 24
 	}
-	script := fmt.Sprintf("ip address replace %s/%d dev pub; ip route replace default via %s dev pub onlink\n", b.Public, bits, Gateway)
+	var script strings.Builder
+	fmt.Fprintf(&script, "ip address replace %s/%d dev pub; ip route replace default via %s dev pub onlink\n", b.Public, bits, Gateway)
 	if o.Public == DigitalOcean {
-		script += fmt.Sprintf("ip address replace %s/16 dev pub\n", b.Anchor)
+		fmt.Fprintf(&script, "ip address replace %s/16 dev pub\n", b.Anchor)
 	}
 	if o.hasIPv6() {
-		script += fmt.Sprintf("ip address replace %s/128 dev pub; ip -6 route replace default via %s dev pub onlink\n", b.PublicIPv6, gatewayIPv6)
+		fmt.Fprintf(&script, "ip address replace %s/128 dev pub; ip -6 route replace default via %s dev pub onlink\n", b.PublicIPv6, gatewayIPv6)
 	}
 	for _, ip := range o.floatingIPs() {
 		switch {
 		case ip.Is6():
-			script += fmt.Sprintf("ip address replace %s/128 dev lo preferred_lft 0\n", ip)
+			fmt.Fprintf(&script, "ip address replace %s/128 dev lo preferred_lft 0\n", ip)
 		case o.Public == Hetzner && !b.world.runsKeepalived(): // keepalived adds the address itself.
-			script += fmt.Sprintf("ip address replace %s/32 dev lo\n", ip)
+			fmt.Fprintf(&script, "ip address replace %s/32 dev lo\n", ip)
 		}
 	}
-	return b.Shell("%s", script)
+	return b.Shell("%s", script.String())
 }
 
 // addContainer makes a network namespace for HAProxy, and forwards the ports there as Docker does.

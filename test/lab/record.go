@@ -73,13 +73,13 @@ func (r *Recorder) RequestsSince(from time.Duration) []checker.Request {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var out []checker.Request
-	for i := len(r.requests) - 1; i >= 0; i-- {
+	for _, v := range slices.Backward(r.requests) {
 		// They are in order of their end, but for what the client's workers need to say so.
-		if r.requests[i].Ended < from-requestTimeout {
+		if v.Ended < from-requestTimeout {
 			break
 		}
-		if r.requests[i].Begun >= from {
-			out = append(out, r.requests[i])
+		if v.Begun >= from {
+			out = append(out, v)
 		}
 	}
 	slices.SortFunc(out, func(a, b checker.Request) int { return cmp.Compare(a.Begun, b.Begun) })

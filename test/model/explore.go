@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // move describes a step for people. The steps of the world are not in the fair schedule.
@@ -44,11 +45,12 @@ type violation struct {
 }
 
 func (v *violation) String() string {
-	out := v.rule
+	var out strings.Builder
+	out.WriteString(v.rule)
 	for i, line := range v.trace {
-		out += fmt.Sprintf("\n%5d  %s", i, line)
+		fmt.Fprintf(&out, "\n%5d  %s", i, line)
 	}
-	return out
+	return out.String()
 }
 
 // explore visits every state that can be reached in depth steps, breadth first, until a

@@ -129,7 +129,7 @@ func (m *machine) forceElection() {
 	address := raft.ServerAddress(m.member.Address)
 	_, sender := raft.NewInmemTransport("")
 	sender.Connect(address, m.transport)
-	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(m.daemon.Contact().LeaderID)}}
+	request := &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(m.daemon.Contact().LeaderID)}
 	_ = sender.TimeoutNow("", address, request, &raft.TimeoutNowResponse{}) // The daemon may ignore it.
 }
 
@@ -140,8 +140,8 @@ func (m *machine) grantVote(candidate *machine) {
 	sender.Connect(address, m.transport)
 	own := m.daemon.Contact()
 	request := &raft.RequestVoteRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(candidate.member.ID), Addr: []byte(candidate.member.Address)},
-		Term:      own.Term + 1, LastLogTerm: own.Term, LastLogIndex: own.LastIndex,
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(candidate.member.ID), Addr: []byte(candidate.member.Address),
+		Term: own.Term + 1, LastLogTerm: own.Term, LastLogIndex: own.LastIndex,
 	}
 	var answer raft.RequestVoteResponse
 	if err := sender.RequestVote("", address, request, &answer); err != nil || !answer.Granted {

@@ -135,12 +135,10 @@ func (s *site) haproxyFile(name, line string) haproxyfile.File {
 	return haproxyfile.File{
 		Socket: filepath.Join(s.dir, name+".sock"), SocketRights: "level admin expose-fd listeners",
 		MaxConnections: 4000, IdleTimeout: time.Minute,
-		Site: haproxyfile.Site{
-			Binds:      []string{":80", ":443 ssl crt " + filepath.Join(s.dir, "cert.pem"), ":::80 v6only"},
-			HasMonitor: true,
-			Rules:      []string{"log stdout format raw local0", "option httplog", line, answer},
-			Backend:    []string{"timeout server 60s", "server files 127.0.0.1:8080"},
-		},
+		Binds:      []string{":80", ":443 ssl crt " + filepath.Join(s.dir, "cert.pem"), ":::80 v6only"},
+		HasMonitor: true,
+		Rules:      []string{"log stdout format raw local0", "option httplog", line, answer},
+		Backend:    []string{"timeout server 60s", "server files 127.0.0.1:8080"},
 	}
 }
 

@@ -32,10 +32,10 @@ func bridgeDoctor(t *testing.T, lb2 string, ports ...uint16) (*doctor, *view.Mem
 		{ID: "w1", Address: "127.0.0.3:7400", Role: "witness"},
 	}
 	d := &doctor{
-		Node: Node{Path: "/etc/buoy/buoy.yaml", Config: &config.Config{
+		Path: "/etc/buoy/buoy.yaml", Config: &config.Config{
 			Node: config.Node{ID: "lb1"}, Ports: ports,
 			Checks: []config.Check{{HAProxy: &config.HAProxyCheck{Monitor: "http://127.0.0.1/health"}}},
-		}},
+		},
 		root:          t.TempDir(),
 		status:        func() (view.Status, error) { return view.Status{Self: "lb1", Members: members}, nil },
 		healthResults: func() checkResults { return checkResults{} },

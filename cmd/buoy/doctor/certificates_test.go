@@ -37,7 +37,7 @@ func TestUnfinishedScanOfCertificates(t *testing.T) {
 			expired := view.NewFinding(view.Certificate, "the certificate of z.example.com has expired")
 			expired.Member, expired.Cause = test.expiredOn, view.CauseExpired
 			checks := []config.Check{{HAProxy: &config.HAProxyCheck{Socket: "/run/buoy.sock"}}}
-			d := &doctor{Node: Node{Config: &config.Config{Checks: checks}}}
+			d := &doctor{Config: &config.Config{Checks: checks}}
 			d.status = func() (view.Status, error) {
 				return view.Status{Self: "lb1", Problems: []view.Finding{expired}}, nil
 			}

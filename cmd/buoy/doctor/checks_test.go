@@ -13,7 +13,7 @@ import (
 
 // TestDoctorSaysWhatStatusSays: the doctor begins with the sentence and the remedy of the status, and adds the raw errors.
 func TestDoctorSaysWhatStatusSays(t *testing.T) {
-	d := &doctor{Node: Node{Config: &config.Config{Node: config.Node{ID: "lb1"}}}}
+	d := &doctor{Config: &config.Config{Node: config.Node{ID: "lb1"}}}
 	c := config.Check{Name: "haproxy", HAProxy: &config.HAProxyCheck{Socket: filepath.Join(t.TempDir(), "s")}}
 	for _, cause := range []string{fsm.CauseHung, fsm.CauseStopping, fsm.CauseNoBackends, fsm.CauseMonitorURL} {
 		status := diagnosis.DescribeCheck("lb1", fsm.Check{Name: c.Name, Cause: cause})

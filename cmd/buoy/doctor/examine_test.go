@@ -51,7 +51,7 @@ func TestPortsOfADaemonThatHangs(t *testing.T) {
 	}
 	defer l.Close()
 	d := &doctor{
-		Node:   Node{Config: &config.Config{Node: config.Node{Listen: netip.MustParseAddrPort(l.Addr().String())}, HTTP: l.Addr().String()}},
+		Config: &config.Config{Node: config.Node{Listen: netip.MustParseAddrPort(l.Addr().String())}, HTTP: l.Addr().String()},
 		status: func() (view.Status, error) { return view.Status{}, context.DeadlineExceeded },
 	}
 	if found := d.examinePorts(t.Context()); len(found) > 0 {

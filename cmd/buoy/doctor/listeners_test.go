@@ -41,11 +41,11 @@ func arrivalDoctor(t *testing.T, droplet dotest.Droplet, members ...view.Member)
 	}
 	t.Cleanup(provider.Close)
 	d := &doctor{
-		Node: Node{Config: &config.Config{
+		Config: &config.Config{
 			Node:        config.Node{Advertise: netip.AddrPortFrom(at.Addr(), 7400)},
 			FloatingIPs: []netip.Addr{netip.MustParseAddr("203.0.113.10")}, Ports: []uint16{at.Port()}, RestartGrace: 10 * time.Second,
 			Provider: config.Provider{Kind: "digitalocean", Cloud: &config.Cloud{}}, Checks: []config.Check{{HAProxy: &config.HAProxyCheck{}}},
-		}},
+		},
 		status:        func() (view.Status, error) { return view.Status{Members: members}, nil },
 		provider:      func() (assigner.Provider, error) { return provider, nil },
 		healthResults: func() checkResults { return checkResults{found: []Finding{newOK("check haproxy", "")}} },

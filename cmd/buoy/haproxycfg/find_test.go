@@ -83,7 +83,7 @@ func TestLoad(t *testing.T) {
 	} {
 		r := new(Running)
 		var all []string
-		for _, p := range strings.Fields(paths) {
+		for p := range strings.FieldsSeq(paths) {
 			all = append(all, filepath.Join(dir, p))
 		}
 		got := ""
@@ -117,7 +117,7 @@ func TestFind(t *testing.T) {
 	all := []proc.Process{"/proc/self", proc.Of(s.PID)}
 	testutil.Eventually(t, "the start of the worker", func() bool {
 		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", s.PID))
-		for _, child := range strings.Fields(string(children)) {
+		for child := range strings.FieldsSeq(string(children)) {
 			all = append(all, proc.Process("/proc/"+child))
 		}
 		return len(all) > 2

@@ -26,11 +26,10 @@ func run(ctx context.Context, c *cobra.Command) int {
 	understood := false
 	c.PersistentPreRun = func(*cobra.Command, []string) { understood = true }
 	err := c.ExecuteContext(ctx)
-	var s status
 	if err == nil {
 		return 0
 	}
-	if errors.As(err, &s) { // the process in the namespace has printed the reason
+	if s, ok := errors.AsType[status](err); ok { // the process in the namespace has printed the reason
 		return int(s)
 	}
 	fmt.Fprintln(c.ErrOrStderr(), "buoy-lab:", err)

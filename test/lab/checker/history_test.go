@@ -1,6 +1,7 @@
 package checker_test
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -61,9 +62,7 @@ func (h *history) truth(at time.Duration, fault string, t checker.Truth) *histor
 		t.Nodes[n] = checker.Condition{Serving: true, Daemon: true, Voter: true, API: true}
 	}
 	if len(h.Truth) > 0 {
-		for n, c := range h.Truth[len(h.Truth)-1].Nodes {
-			t.Nodes[n] = c
-		}
+		maps.Copy(t.Nodes, h.Truth[len(h.Truth)-1].Nodes)
 	}
 	h.Truth = append(h.Truth, t)
 	return h

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -102,14 +103,15 @@ func inOrder[T any](list []T, at func(T) time.Duration) []T {
 
 // complain adds the lab's last change, because that is what people look for first.
 func (c *court) complain(property string, at time.Duration, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
+	var text strings.Builder
+	fmt.Fprintf(&text, format, args...)
 	for _, s := range slices.Backward(c.spells) {
 		if s.At <= at && s.Fault != "" {
-			text += fmt.Sprintf(" (after %q at %v)", s.Fault, round(s.At))
+			fmt.Fprintf(&text, " (after %q at %v)", s.Fault, round(s.At))
 			break
 		}
 	}
-	c.found = append(c.found, Violation{property, at, text})
+	c.found = append(c.found, Violation{property, at, text.String()})
 }
 
 func (c *court) verdict() []Violation {

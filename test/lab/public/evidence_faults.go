@@ -131,7 +131,7 @@ func reloadWithOldCounters(s *site) {
 func (s *site) startSpinningHAProxy(b *lab.Balancer) {
 	other := haproxyfile.File{
 		Socket: b.Path("other.sock"), MaxConnections: 10, Global: []string{"nbthread 1", "lua-load " + b.Path("spin.lua")},
-		Site: haproxyfile.Site{Binds: []string{":81"}},
+		Binds: []string{":81"},
 	}
 	s.check(os.WriteFile(b.Path("spin.lua"), []byte("core.register_task(function() while true do core.yield() end end)\n"), 0o644))
 	s.check(os.WriteFile(b.Path("other.cfg"), []byte(other.String()), 0o644))

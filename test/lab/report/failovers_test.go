@@ -8,8 +8,8 @@ import (
 
 // The README may say "no move" only if no sample had one.
 func TestFailoversTellOfEachMove(t *testing.T) {
-	stayed := []Trial{{Outage: at(30)}, {Outage: at(10)}, {Outage: at(20)}}
-	movedOnce := []Trial{{Outage: at(100)}, {Outage: at(3100), Moves: 1}, {Outage: at(200)}}
+	stayed := []Trial{{Outage: new(30.0)}, {Outage: new(10.0)}, {Outage: new(20.0)}}
+	movedOnce := []Trial{{Outage: new(100.0)}, {Outage: new(3100.0), Moves: 1}, {Outage: new(200.0)}}
 	f := Failovers{Systems: []string{"a", "b"}, Rows: []OutageRow{{Fault: "crash", Cloud: 3 * time.Second, Systems: [][]Trial{stayed, movedOnce}}}}
 	if got, want := string(f.Headline()), "| crash | 20 ms, no move | 200 ms |\n"; !strings.HasSuffix(got, want) {
 		t.Errorf("the headline lacks %q:\n%s", want, got)
@@ -22,14 +22,14 @@ func TestFailoversTellOfEachMove(t *testing.T) {
 }
 
 func TestCaptionWithoutACloud(t *testing.T) {
-	f := Failovers{Systems: []string{"a"}, Rows: []OutageRow{{Fault: "hang", Systems: [][]Trial{{{Outage: at(30)}}}}}}
+	f := Failovers{Systems: []string{"a"}, Rows: []OutageRow{{Fault: "hang", Systems: [][]Trial{{{Outage: new(30.0)}}}}}}
 	if got := string(f.Markdown()); strings.Contains(got, "cloud") || !strings.Contains(got, "in a sample. Measured on") {
 		t.Errorf("want a caption without the sentence about the cloud:\n%s", got)
 	}
 }
 
 func TestHeadlineHasTheWorseVariant(t *testing.T) {
-	short, long := []Trial{{Outage: at(30)}}, []Trial{{Outage: at(200)}}
+	short, long := []Trial{{Outage: new(30.0)}}, []Trial{{Outage: new(200.0)}}
 	f := Failovers{Systems: []string{"a", "b"}, Rows: []OutageRow{
 		{Fault: "hang", Systems: [][]Trial{short, long}}, {Fault: "busy", Systems: [][]Trial{long, short}, IsVariant: true},
 	}}

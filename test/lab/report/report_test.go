@@ -18,8 +18,6 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files of testdata anew")
 
-func at(v float64) *float64 { return &v }
-
 // ten makes ten trials whose stages follow from when the cloud was asked; a negative
 // time stands for never. The outage is given, or follows.
 func ten(asks [10]float64, outage *float64) []Trial {
@@ -28,8 +26,8 @@ func ten(asks [10]float64, outage *float64) []Trial {
 		t := Trial{BoundMS: 8000, Failed: 400}
 		if a >= 0 {
 			t = Trial{
-				Detected: at(a * 0.1), Elected: at(a * 0.9), Asked: at(a), Moved: at(a + 300), Served: at(a + 303),
-				Outage: at(a + 305), Failed: int(a+305) / 20, BoundMS: 8000, Moves: 1,
+				Detected: new(a * 0.1), Elected: new(a * 0.9), Asked: new(a), Moved: new(a + 300), Served: new(a + 303),
+				Outage: new(a + 305), Failed: int(a+305) / 20, BoundMS: 8000, Moves: 1,
 			}
 		}
 		if outage != nil {
@@ -76,9 +74,9 @@ func sample() Results {
 			{"power", "usual", ten([10]float64{3100, 3600, 3250, 3390, 3500, 3610, 3420, 3333, 3200, 3590}, nil)},
 			{"power", "tuned", ten([10]float64{310, 370, 325, 339, 350, 361, 342, 333, 320, 359}, nil)},
 			{"power", "floor", ten([10]float64{31, 37, 32, 33, 35, 36, 34, 33, 32, 35}, nil)[:7]},
-			{"daemon-kill", "buoy", ten([10]float64{21, 22, 25, 20, 24, 480, 26, 23, 22, 21}, at(0))},
-			{"daemon-kill", "usual", ten([10]float64{3100, 3600, 3250, 3390, 3500, 3610, 3420, 3333, 3200, 3590}, at(0))},
-			{"daemon-kill", "tuned", ten([10]float64{310, 370, 325, 339, 350, 361, 342, 333, 320, 359}, at(0))},
+			{"daemon-kill", "buoy", ten([10]float64{21, 22, 25, 20, 24, 480, 26, 23, 22, 21}, new(0.0))},
+			{"daemon-kill", "usual", ten([10]float64{3100, 3600, 3250, 3390, 3500, 3610, 3420, 3333, 3200, 3590}, new(0.0))},
+			{"daemon-kill", "tuned", ten([10]float64{310, 370, 325, 339, 350, 361, 342, 333, 320, 359}, new(0.0))},
 			{"daemon-kill", "floor", nil},
 			{"hang", "buoy", ten([10]float64{602, 611, 650, 599, 640, 633, 620, 618, 644, 607}, nil)},
 			{"hang", "usual", ten(never, nil)},
@@ -119,8 +117,8 @@ func extremes() map[string]Results {
 	alone.Cells = alone.Cells[1:4]
 	alone.Quiet = alone.Quiet[1:2]
 	long := sample()
-	long.Cells[3].Trials[4].Outage = at(3e7)
-	long.Cells[3].Trials[5].Outage = at(-3)
+	long.Cells[3].Trials[4].Outage = new(3e7)
+	long.Cells[3].Trials[5].Outage = new(-3.0)
 	long.Faults[0].Title = strings.Repeat("A long title, with ÄÖÜ & 電源 <b> | ", 9)
 	for i := range long.Systems {
 		long.Systems[i].Name = strings.Repeat("WMW ", 9) + long.Systems[i].Key
@@ -368,7 +366,7 @@ func TestResultsThatContradictThemselvesAreRefused(t *testing.T) {
 		"an unknown system": func(r *Results) { r.Cells[1].System = "x" },
 		"quiet, unknown":    func(r *Results) { r.Quiet[1].System = "x" },
 
-		"not a number": func(r *Results) { r.Cells[1].Trials[0].Outage = at(math.NaN()) },
+		"not a number": func(r *Results) { r.Cells[1].Trials[0].Outage = new(math.NaN()) },
 	} {
 		r := sample()
 		spoil(&r)

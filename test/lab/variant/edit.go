@@ -228,8 +228,7 @@ func typeErrors(dir string, changed map[string][]byte) (map[string]token.Positio
 	}
 	found := map[string]token.Position{}
 	config := types.Config{Importer: nothing{}, Error: func(err error) {
-		var e types.Error
-		if errors.As(err, &e) {
+		if e, ok := errors.AsType[types.Error](err); ok {
 			found[e.Msg] = set.Position(e.Pos)
 		}
 	}}

@@ -51,20 +51,21 @@ func findCheckedProcess(argv []string, text string) string {
 	if haproxyRunningPattern.MatchString(text) {
 		return "haproxy"
 	}
-	command := path.Base(argv[0]) // with the options appended, as in exactNameCommands
+	var command strings.Builder
+	command.WriteString(path.Base(argv[0])) // with the options appended, as in exactNameCommands
 	var names []string
 	for _, word := range argv[1:] {
 		if strings.HasPrefix(word, "-") {
-			command += word
+			command.WriteString(word)
 		} else {
 			names = append(names, path.Base(word))
 		}
 	}
-	if len(names) != 1 || !processName.MatchString(names[0]) || !slices.Contains(exactNameCommands, command) || names[0] == "." {
+	if len(names) != 1 || !processName.MatchString(names[0]) || !slices.Contains(exactNameCommands, command.String()) || names[0] == "." {
 		return ""
 	}
 	const maxNameLength = 15 // bytes of a name that the kernel stores, and that pgrep and pkill compare
-	acceptsLongNames := strings.HasPrefix(command, "pidof") || strings.HasPrefix(command, "killall")
+	acceptsLongNames := strings.HasPrefix(command.String(), "pidof") || strings.HasPrefix(command.String(), "killall")
 	if len(names[0]) > maxNameLength && !acceptsLongNames {
 		return ""
 	}
