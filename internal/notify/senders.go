@@ -34,16 +34,13 @@ func rateRisk(m view.Member, status view.Diagnosis) int {
 	return 0
 }
 
-// countBetterSenders returns how many members get the chance to send the alert about an outage before this node. A
-// member of another release does not count, because it may lack that alert.
+// countBetterSenders returns how many members get the chance to send the alert about an outage before this node.
 func countBetterSenders(status view.Diagnosis) (count int) {
 	for _, m := range rankSenders(status) {
 		if m.ID == status.Self {
 			break
 		}
-		if m.Version == status.Version {
-			count++
-		}
+		count++
 	}
 	return count
 }
