@@ -167,7 +167,8 @@ func (s *alertState) takeAlert(now time.Time, status view.Diagnosis) alert {
 	if s.active || s.notified { // Otherwise they are about an earlier outage.
 		a.statement, a.loss = s.statement, s.loss
 	}
-	if a.outages = s.missedOutages; a.outages > 0 && s.active {
+	a.outages = s.missedOutages
+	if a.outages > 0 && s.active {
 		a.outages++
 	}
 	if !s.notified { // Otherwise the alert only ends an earlier one.

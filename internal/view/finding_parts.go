@@ -84,7 +84,8 @@ func (f Finding) WithOutput(output string) Finding {
 // ContinueStatement returns f with more at the end of its Statement.
 func (f Finding) ContinueStatement(more string) Finding {
 	f.Statement += more
-	if f.ListStatement = slices.Clone(f.ListStatement); len(f.ListStatement) > 0 {
+	f.ListStatement = slices.Clone(f.ListStatement)
+	if len(f.ListStatement) > 0 {
 		f.ListStatement[len(f.ListStatement)-1] += more
 	}
 	return f.composeText()

@@ -123,7 +123,8 @@ func (s *CertificateScan) recheckFaults(ctx context.Context, plan *scanPlan, unt
 		at, isOpen := endpoints[key.listener]
 		if !isOpen && plan.isComplete && len(endpoints) > 0 { // The others take its place, and decide about the site.
 			isAnswered, mustRepeat := s.checkEverywhere(ctx, plan, cmp.Or(target, fault.site))
-			if isInterrupted[key.listener] = mustRepeat; mustRepeat {
+			isInterrupted[key.listener] = mustRepeat
+			if mustRepeat {
 				continue
 			}
 			// If none answers, the fault keeps the address from returning. That would be wrong if HAProxy lists
