@@ -23,11 +23,10 @@ type address struct {
 	abandoned      fsm.Order
 	abandonedUntil time.Time
 
-	memory                 *assigner.Memory // what the last claim has left for the next; nil before loadMemory
-	call                   *claimerCall     // the call of the Claimer that is under way; nil if there is none
-	due                    time.Time        // when to call the Claimer next, unless the address must move at once
-	verificationsSinceMove int              // how many of verifyDelaysAfterMove have been used
-	drift                  suspectedDrift   // what the hints suggest
+	call                   *claimerCall   // the call of the Claimer that is under way; nil if there is none
+	due                    time.Time      // when to call the Claimer next, unless the address must move at once
+	verificationsSinceMove int            // how many of verifyDelaysAfterMove have been used
+	drift                  suspectedDrift // what the hints suggest
 	// bridgedSince is since when the address stays at its holder because the bridge serves the clients; otherwise
 	// it is zero.
 	bridgedSince time.Time
@@ -53,9 +52,6 @@ type address struct {
 	isUnanswered bool
 	// failsForAll says that the last call would have failed on any member.
 	failsForAll bool
-	// pollsFail says that the cloud has accepted the move of the current call,
-	// and has failed to answer questions about it.
-	pollsFail bool
 }
 
 // isConfirmed reports whether the address is where it belongs.
@@ -65,6 +61,9 @@ func (a *address) isConfirmed() bool { return a.target != "" && a.member == a.ta
 func (a *address) isAtRest() bool {
 	return a.isConfirmed() && !a.mustVerify && a.reclaimCause == "" && a.failures == 0
 }
+
+// hasFailingPolls reports whether the cloud does not say how far the move of the current call is.
+func (a *address) hasFailingPolls() bool { return a.call != nil && a.call.pollsFail }
 
 // unansweredOrder returns the open order for the address. The cloud has not accepted it, but may have carried it out
 // without an answer. An order that was given up still counts for lateOrderWindow,
@@ -133,8 +132,8 @@ func (a *address) noteManualAdded(isHere bool, now time.Time) {
 	}
 }
 
-// noteManualRemoved makes a call due, because a member no longer has the address by hand.
-func (a *address) noteManualRemoved(now time.Time) { a.due = now }
+// scheduleCall plans the next call for due. Unlike resumeAt it keeps the failures, because the cloud may still fail.
+func (a *address) scheduleCall(due time.Time) { a.due = due }
 
 // noteLapse makes a new claim due, because the provider has given the address up.
 func (a *address) noteLapse(now time.Time) {
@@ -144,19 +143,6 @@ func (a *address) noteLapse(now time.Time) {
 }
 
 // A call of the Claimer.
-
-// loadMemory returns what a call must know about earlier claims. The first call in a term gets that from build.
-func (a *address) loadMemory(build func() assigner.Memory) assigner.Memory {
-	switch {
-	case a.memory == nil:
-		a.memory = new(build())
-	case a.hintsAgreed && !a.drift.since.IsZero():
-		// The hints have shown that the last move has arrived, and now show the address elsewhere. If the cloud
-		// names a former holder, that answer is therefore not outdated: that machine has the address again.
-		a.memory.Move = assigner.Move{}
-	}
-	return *a.memory
-}
 
 // prepareClaim dates the series of refusals that the next claim may begin or continue: see refusalSeries.noteClaim.
 func (a *address) prepareClaim(move unfinishedMove, logged fsm.Order, readyAt, now time.Time) {
@@ -169,27 +155,20 @@ func (a *address) beginCall(call *claimerCall, now time.Time) {
 	a.call = call
 }
 
-// noteFailedPolls records that the cloud does not say how far the move of the current call is.
-func (a *address) noteFailedPolls() { a.pollsFail = true }
-
 // endCall records that the current call has ended. hasVerified says that it counts as the verification that noteReach
 // has asked for.
 func (a *address) endCall(hasVerified bool) {
 	a.call = nil
-	a.pollsFail = false
 	if hasVerified {
 		a.mustVerify = false
 	}
 }
 
-// noteClaimResult keeps what a claim has left for the next. Only a claim that has succeeded ends the need for a new
-// one: a verification writes nothing.
-func (a *address) noteClaimResult(memory assigner.Memory, err error) {
-	a.memory = &memory
-	if err == nil {
-		a.reclaimCause = ""
-		a.wasVacant = false
-	}
+// noteClaimed records that a claim has succeeded. Nothing else ends the need for a new claim, because a verification
+// writes nothing.
+func (a *address) noteClaimed() {
+	a.reclaimCause = ""
+	a.wasVacant = false
 }
 
 // What a call has found.
@@ -256,14 +235,6 @@ func (a *address) forgetExternalChanges() { a.external = externalChanges{} }
 
 // Calls that fail, and orders that are given up.
 
-// noteCancelled plans the next call for retryAt, after a call for target was cancelled. That is not a failure. If the
-// address has another target by now, its call stays due.
-func (a *address) noteCancelled(target string, retryAt time.Time) {
-	if a.target == target {
-		a.due = retryAt
-	}
-}
-
 // noteFailure records how a call for order has failed. scheduleRetry must follow. Refusals count only if hasQuota is
 // set, because their series serves to spare requests.
 func (a *address) noteFailure(order fsm.Order, outcome assigner.Outcome, err error, hasQuota bool, now time.Time) {
@@ -312,18 +283,6 @@ func (a *address) clearFailures() {
 	a.lastError, a.lastCause = "", view.ErrorCause{}
 	a.isUnanswered, a.failsForAll = false, false
 }
-
-// noteCloudMoved ends the wait after a long refusal, because the cloud has just moved one of the addresses. Unlike
-// resumeAt it keeps the failures, because the cloud may still refuse this address.
-func (a *address) noteCloudMoved(now time.Time) {
-	a.postponeBlame(now) // That move may be why a claim has just been declined.
-	if a.refusals.isLong(now) {
-		a.due = now
-	}
-}
-
-// postponeBlame keeps tryNextTarget from blaming a target for minTargetTime.
-func (a *address) postponeBlame(now time.Time) { a.refusals.blameAt = now.Add(minTargetTime) }
 
 // noteAbandoned remembers for lateOrderWindow that order was given up: see unansweredOrder.
 func (a *address) noteAbandoned(order fsm.Order, now time.Time) {

@@ -20,6 +20,9 @@ type claimerCall struct {
 	beganAtRest          bool // addr.isAtRest was true when the call began
 	beganAfterLostProbes bool // addr.mustVerify was set when the call began
 	sent                 bool // the request for the move may have left this machine; only the loop uses this field
+	// pollsFail says that the cloud has accepted the move, and has failed to answer questions about it. Only the loop
+	// uses this field.
+	pollsFail bool
 }
 
 // beginCall returns a new call for ip, and records that it is under way. to is "" if the call only verifies. The

@@ -44,8 +44,8 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 
 	fence := &claimFence{node: l.Node, lead: l.lead, order: order, logsOrder: logsOrder}
 	request.Fence = fence.takeTicket
-	request.OnFailedPolls = func() { l.postToLoop(func(*loop) { addr.noteFailedPolls() }) }
 	call := l.beginCall(place.IP, place.Member, now)
+	request.OnFailedPolls = func() { l.postToLoop(func(*loop) { call.pollsFail = true }) }
 	l.wg.Go(func() {
 		outcome, err := l.cfg.Claimer.Ensure(call.ctx, request)
 		completedOrder := fence.finish()
@@ -59,13 +59,14 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 func (l *loop) handleClaimResult(
 	addr *address, order fsm.Order, outcome assigner.Outcome, isStillHere bool, err error,
 ) {
-	addr.noteClaimResult(outcome.After, err)
+	l.lead.claimMemory[order.IP] = outcome.After
 	if err != nil {
 		// noteFailure schedules the next attempt. It does not count context.Canceled as a failure, so a cancelled call
 		// delays no claim for a new target.
 		l.noteFailure(addr, order, outcome, err)
 		return
 	}
+	addr.noteClaimed()
 	l.noteLastSeenAt(order.IP, outcome.Instance)
 	if isStillHere && outcome.From == "" { // The Claimer has found the address on no other machine either.
 		outcome.Moved = false

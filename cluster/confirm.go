@@ -52,6 +52,7 @@ func (l *loop) noteConfirmed(addr *address, order fsm.Order, outcome assigner.Ou
 			"moved", hasMoved, "verified", !outcome.Unverified, "term", l.lead.term)
 	}
 	addr.noteConfirmed(order.To, outcome, hasArrived, l.cfg.VerifyInterval)
+	delete(l.lead.blameAt, order.IP) // The series of refusals has ended.
 	if hasMoved {
 		l.lead.retryRefusedAddresses(now)
 	}

@@ -56,7 +56,18 @@ type observedLocation struct {
 // loadMemory returns what the next claim of ip must know about earlier claims. The first call in a term builds that
 // from the moves in the log.
 func (l *loop) loadMemory(ip netip.Addr, state fsm.State) assigner.Memory {
-	return l.lead.addresses[ip].loadMemory(func() assigner.Memory { return l.buildMemory(ip, state) })
+	addr := l.lead.addresses[ip]
+	memory, isKnown := l.lead.claimMemory[ip]
+	switch {
+	case !isKnown:
+		memory = l.buildMemory(ip, state)
+	case addr.hintsAgreed && !addr.drift.since.IsZero():
+		// The hints have shown that the last move has arrived, and now show the address elsewhere. If the cloud names a
+		// former holder, that answer is therefore not outdated: that machine has the address again.
+		memory.Move = assigner.Move{}
+	}
+	l.lead.claimMemory[ip] = memory
+	return memory
 }
 
 // buildMemory returns what the moves in the log say about the earlier claims of ip.

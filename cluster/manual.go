@@ -110,7 +110,7 @@ func (l *loop) trackManual(decision placement.Decision, now time.Time) {
 	var removed []netip.Addr
 	for _, entry := range l.lead.manual {
 		if !slices.Contains(current, entry) {
-			l.lead.addressOf(entry.ip).noteManualRemoved(now)
+			l.lead.addressOf(entry.ip).scheduleCall(now)
 			removed = append(removed, entry.ip)
 		}
 	}

@@ -50,6 +50,7 @@ func leaderLoop() *loop {
 	l.lead = &leaderState{
 		term: 7, ctx: ctx, cancel: cancel, readyAt: time.Now(),
 		peers: map[string]*peer{"lb2-id": {}}, addresses: map[netip.Addr]*address{testIP: {}},
+		claimMemory: map[netip.Addr]assigner.Memory{}, blameAt: map[netip.Addr]time.Time{},
 	}
 	return l
 }

@@ -17,7 +17,9 @@ import (
 func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err error) {
 	now := time.Now()
 	if errors.Is(err, context.Canceled) { // reconcile has cancelled the call, and may have set another target already
-		a.noteCancelled(o.To, now.Add(retryDelay(0, 0, err)))
+		if a.target == o.To {
+			a.scheduleCall(now.Add(retryDelay(0, 0, err)))
+		}
 		return
 	}
 	if out.Away {

@@ -27,7 +27,6 @@ const (
 type refusalSeries struct {
 	since    time.Time // when the first refused attempt began, perhaps under a former leader
 	targets  []string  // the IDs of the members for which this leader was refused
-	blameAt  time.Time // tryNextTarget does nothing before this time
 	declined bool      // the last call has ended with assigner.Outcome.Declined
 	locked   bool      // the last call has ended with assigner.Outcome.Locked
 	// mayBlame says that the Claimer has given up on a target, which it does not for a refusal of a few seconds.
@@ -91,8 +90,11 @@ func (l *loop) takeTurn(outcome assigner.Outcome, now time.Time) time.Time {
 // it may accept theirs too.
 func (s *leaderState) retryRefusedAddresses(now time.Time) {
 	s.lastTurn = time.Time{}
-	for _, addr := range s.addresses {
-		addr.noteCloudMoved(now)
+	for ip, addr := range s.addresses {
+		s.blameAt[ip] = now.Add(minTargetTime) // That move may be why a claim has just been declined.
+		if addr.refusals.isLong(now) {
+			addr.scheduleCall(now)
+		}
 	}
 }
 
@@ -102,24 +104,24 @@ func (s *leaderState) retryRefusedAddresses(now time.Time) {
 func (l *loop) tryNextTarget(order fsm.Order, err error, now time.Time) {
 	decision := l.published.Load().decision
 	refusal := fsm.Refusal{IP: l.lead.findLeadingAddress(order, decision.First(), now), Member: order.To}
-	addr := l.lead.addresses[refusal.IP]
-	if !addr.refusals.mayBlame && now.Sub(l.lead.readyAt) < 2*longRefusalAge {
+	series := l.lead.addresses[refusal.IP].refusals
+	if !series.mayBlame && now.Sub(l.lead.readyAt) < 2*longRefusalAge {
 		return // A series that began in this leader's first minute may be younger than it seems.
 	}
-	if now.Before(addr.refusals.blameAt) || l.lead.hasClaimFor(order.To) {
+	if now.Before(l.lead.blameAt[refusal.IP]) || l.lead.hasClaimFor(order.To) {
 		return // Another address that is moving to the member may be the cause.
 	}
 	if _, refusedByAll := (refusedOrders{refusal: err}).findAddressWithoutTarget(decision); refusedByAll == nil {
 		refusal.Until = now.Add(fsm.RefusedFor).UTC()
 		l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Refusal: &refusal})
-		addr.postponeBlame(now)
+		l.lead.blameAt[refusal.IP] = now.Add(minTargetTime)
 		return
 	}
 	for _, logged := range l.replica.State().Refusals {
 		if logged.IP == refusal.IP {
 			logged.Until = time.Time{}
 			l.lead.unlogged = append(l.lead.unlogged, fsm.Command{Refusal: &logged})
-			addr.postponeBlame(now)
+			l.lead.blameAt[refusal.IP] = now.Add(minTargetTime)
 		}
 	}
 }
