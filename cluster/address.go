@@ -65,6 +65,14 @@ func (a *address) isAtRest() bool {
 // hasFailingPolls reports whether the cloud does not say how far the move of the current call is.
 func (a *address) hasFailingPolls() bool { return a.call != nil && a.call.pollsFail }
 
+// failingFor returns how long the calls for the present target have been failing, or 0 if none has failed.
+func (a *address) failingFor(now time.Time) time.Duration {
+	if a.failures == 0 {
+		return 0
+	}
+	return now.Sub(a.failingSince)
+}
+
 // unansweredOrder returns the open order for the address. The cloud has not accepted it, but may have carried it out
 // without an answer. An order that was given up still counts for lateOrderWindow,
 // as long as the address belongs at its holder.
@@ -81,8 +89,9 @@ const lateOrderWindow = 45 * time.Second
 
 // What makes a call due.
 
-// notePlacement records where the address belongs now, and since when the bridge keeps it at its holder.
-func (a *address) notePlacement(place placement.Placement, now time.Time) {
+// noteDecision records what a step has decided: where the address belongs, since when the bridge keeps it at its
+// holder, and whether probes of the client path get lost.
+func (a *address) noteDecision(place placement.Placement, viewAddr placement.Address, now time.Time) {
 	if why := place.Reason.Code; why == fsm.ReasonBridged {
 		a.bridgedSince = fsm.Earliest(a.bridgedSince, now)
 	} else if why == fsm.ReasonHolding || why == fsm.ReasonMoving {
@@ -96,11 +105,7 @@ func (a *address) notePlacement(place placement.Placement, now time.Time) {
 		a.failures = 0
 		a.due = now
 	}
-}
-
-// noteReach makes a verification due when probes get lost, because somebody may have moved the address away. It does
-// not interrupt an order.
-func (a *address) noteReach(viewAddr placement.Address, now time.Time) {
+	// If probes get lost, somebody may have moved the address away. The verification does not interrupt an order.
 	if viewAddr.Reach.Unanswered && !a.probesLost && a.failures == 0 && viewAddr.Ordered == "" {
 		a.due = now
 		a.mustVerify = true
@@ -122,41 +127,43 @@ func (a *address) noteHints(ip netip.Addr, holder string, isAtRest bool, hints m
 	}
 }
 
-// noteManualAdded makes a call due, because an operator has added the address to a member by hand. isHere says that
-// this node is that member, so that its claim must take the entry over.
-func (a *address) noteManualAdded(isHere bool, now time.Time) {
-	a.due = now
-	a.wasVacant = false // During a pause, the holder must not claim the address any more.
-	if isHere {
-		a.reclaimCause = reclaimManual
+// requireClaim records that the provider needs a new claim, although nothing has moved the address away.
+func (a *address) requireClaim(cause reclaimCause, now time.Time) {
+	a.reclaimCause = cause
+	switch cause {
+	case reclaimLapsed:
+		a.member = "" // The address is nowhere, which even a paused cluster must find out.
+		a.due = now
+	case reclaimManual:
+		a.wasVacant = false // During a pause, the holder must not claim the address any more.
+		a.due = now
+	case reclaimFromKeepalived:
+		// The verification that has found this plans the next call.
 	}
+}
+
+// noteManualElsewhere makes a call due, because an operator has added the address to another member by hand.
+func (a *address) noteManualElsewhere(now time.Time) {
+	a.wasVacant = false // During a pause, the holder must not claim the address any more.
+	a.due = now
 }
 
 // scheduleCall plans the next call for due. Unlike resumeAt it keeps the failures, because the cloud may still fail.
 func (a *address) scheduleCall(due time.Time) { a.due = due }
 
-// noteLapse makes a new claim due, because the provider has given the address up.
-func (a *address) noteLapse(now time.Time) {
-	a.reclaimCause = reclaimLapsed
-	a.member = "" // The address is nowhere, which even a paused cluster must find out.
-	a.due = now
-}
-
 // A call of the Claimer.
-
-// prepareClaim dates the series of refusals that the next claim may begin or continue: see refusalSeries.noteClaim.
-func (a *address) prepareClaim(move unfinishedMove, logged fsm.Order, readyAt, now time.Time) {
-	a.refusals.noteClaim(move, logged, readyAt, now)
-}
 
 // beginCall records that call is under way. If the hints have asked for a verification, this call makes it.
 func (a *address) beginCall(call *claimerCall, now time.Time) {
 	a.drift.rescheduleIfDue(now)
+	if call.to != "" && len(a.refusals.targets) == 0 {
+		a.refusals.since = call.firstTriedAt // Once the cloud has refused this leader, the series keeps its date.
+	}
 	a.call = call
 }
 
-// endCall records that the current call has ended. hasVerified says that it counts as the verification that noteReach
-// has asked for.
+// endCall records that the current call has ended. hasVerified says that it counts as the verification that lost probes
+// have asked for.
 func (a *address) endCall(hasVerified bool) {
 	a.call = nil
 	if hasVerified {
@@ -173,11 +180,17 @@ func (a *address) noteClaimed() {
 
 // What a call has found.
 
-// noteVacancy records whether the provider has found that no machine has a current claim to the address.
-func (a *address) noteVacancy(isVacant bool) { a.wasVacant = isVacant }
+// noteOccupied records that a claim has found the address at an instance, so that it is not vacant.
+func (a *address) noteOccupied() { a.wasVacant = false }
 
-// noteHeldByKeepalived records that this machine has the address only through keepalived, and must claim it.
-func (a *address) noteHeldByKeepalived() { a.reclaimCause = reclaimFromKeepalived }
+// noteVerified records that a verification has got the answer holding, from which step follows. An order that was given
+// up may still arrive if the address is at its target. After any other answer, the leader stops waiting for that order.
+func (a *address) noteVerified(holding assigner.Holding, step placement.Step) {
+	a.wasVacant = holding.Vacant
+	if holding.Unknown || step != placement.StepRest {
+		a.abandonedUntil = time.Time{}
+	}
+}
 
 // noteConfirmed records that the address is at member, and plans the next verification. hasArrived says that this is
 // news. Nothing else ends a series of refusals, because a cloud that declines the claims still answers verifications.
@@ -205,17 +218,10 @@ func (a *address) noteFoundElsewhere(instance string, isAlsoHere bool, now time.
 	return delay
 }
 
-// noteVerifiedElsewhere follows noteFoundElsewhere if the call was a verification, and plans the next one.
-func (a *address) noteVerifiedElsewhere(interval time.Duration) {
-	a.forgetAbandoned()
-	a.resumeAt(a.planVerification(interval))
-}
-
 // noteUnverifiable records that the provider cannot tell the holder, so that the instance in the log counts, and plans
 // the next verification. The failures stay, because the provider gives this answer without asking anyone.
 func (a *address) noteUnverifiable(loggedInstance string, interval time.Duration) {
 	a.observedLocation = observedLocation{instance: loggedInstance, known: true}
-	a.forgetAbandoned()
 	a.due = a.planVerification(interval)
 }
 
@@ -235,13 +241,19 @@ func (a *address) forgetExternalChanges() { a.external = externalChanges{} }
 
 // Calls that fail, and orders that are given up.
 
-// noteFailure records how a call for order has failed. scheduleRetry must follow. Refusals count only if hasQuota is
-// set, because their series serves to spare requests.
-func (a *address) noteFailure(order fsm.Order, outcome assigner.Outcome, err error, hasQuota bool, now time.Time) {
+// noteFailure records how a call has failed, and plans the next call for failed.retryAt. The repair of a drift also
+// waits as long as the address is to be left where it is. The hints cannot shorten the wait.
+func (a *address) noteFailure(failed failedCall, now time.Time) {
+	outcome, err := failed.outcome, failed.err
 	if a.failures == 0 {
 		a.failingSince = now
 	}
+	a.failures++
+	a.refusals = failed.refusals
 	a.failsForAll = assigner.ClassOf(err) == assigner.Shared
+	a.missing = errors.Is(err, assigner.ErrNoAddress)
+	a.lastError, a.lastCause = oneline.Of(err.Error()), findCloudCause(err, failed.order.IP)
+
 	// A call that has only written does not show whether the cloud says where the address is, unless the cloud then
 	// wants no request for a while.
 	cloudErr, _ := errors.AsType[*assigner.Error](err)
@@ -251,19 +263,9 @@ func (a *address) noteFailure(order fsm.Order, outcome assigner.Outcome, err err
 	case outcome.Away, assigner.ClassOf(err) == assigner.Pending:
 		a.isUnanswered = false
 	}
-	if hasQuota {
-		a.refusals.noteOutcome(order.To, outcome, err)
-	}
-	a.missing = errors.Is(err, assigner.ErrNoAddress)
-	a.lastError, a.lastCause = oneline.Of(err.Error()), findCloudCause(err, order.IP)
-}
 
-// scheduleRetry counts the failed call for order, and plans the next call for retryAt. The repair of a drift also waits
-// as long as the address is to be left where it is. The hints cannot shorten the wait.
-func (a *address) scheduleRetry(order fsm.Order, retryAt time.Time) {
-	a.failures++
-	a.due = retryAt
-	if order.Code == fsm.MoveDrift && a.external.leaveUntil.After(a.due) {
+	a.due = failed.retryAt
+	if failed.order.Code == fsm.MoveDrift && a.external.leaveUntil.After(a.due) {
 		a.due = a.external.leaveUntil
 	}
 	if !a.drift.verifyAt.IsZero() && a.drift.verifyAt.Before(a.due) {
@@ -277,7 +279,7 @@ func (a *address) resumeAt(due time.Time) {
 	a.due = due
 }
 
-// clearFailures resets what noteFailure and scheduleRetry have recorded about the failed calls, except the refusals.
+// clearFailures resets what noteFailure has recorded about the failed calls, except the refusals.
 func (a *address) clearFailures() {
 	a.failures, a.failingSince, a.missing = 0, time.Time{}, false
 	a.lastError, a.lastCause = "", view.ErrorCause{}
@@ -289,6 +291,3 @@ func (a *address) noteAbandoned(order fsm.Order, now time.Time) {
 	a.abandoned = order
 	a.abandonedUntil = now.Add(lateOrderWindow)
 }
-
-// forgetAbandoned stops waiting for the cloud to carry out the order that was given up.
-func (a *address) forgetAbandoned() { a.abandonedUntil = time.Time{} }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/netip"
 	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // claimerCall is one call of the Claimer for an address: a claim, or a verification. It runs in a goroutine of its own,
@@ -17,6 +19,8 @@ type claimerCall struct {
 	ctx    context.Context // ends with that term at the latest
 	cancel context.CancelFunc
 
+	firstTriedAt time.Time // see dateFirstAttempt; zero if the call only verifies
+
 	beganAtRest          bool // addr.isAtRest was true when the call began
 	beganAfterLostProbes bool // addr.mustVerify was set when the call began
 	sent                 bool // the request for the move may have left this machine; only the loop uses this field
@@ -27,12 +31,15 @@ type claimerCall struct {
 
 // beginCall returns a new call for ip, and records that it is under way. to is "" if the call only verifies. The
 // caller starts the goroutine, which must end with endCall.
-func (l *loop) beginCall(ip netip.Addr, to string, now time.Time) *claimerCall {
+func (l *loop) beginCall(ip netip.Addr, to string, state fsm.State, now time.Time) *claimerCall {
 	addr := l.lead.addresses[ip]
 	ctx, cancel := context.WithCancel(l.lead.ctx)
 	call := &claimerCall{
 		ip: ip, addr: addr, to: to, lead: l.lead, ctx: ctx, cancel: cancel,
 		beganAtRest: addr.isAtRest(), beganAfterLostProbes: addr.mustVerify,
+	}
+	if to != "" {
+		call.firstTriedAt = l.dateFirstAttempt(ip, state, now)
 	}
 	addr.beginCall(call, now)
 	return call

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
 )
 
@@ -38,7 +39,7 @@ func TestEndOfACall(t *testing.T) {
 					lead: &leaderState{ctx: t.Context(), addresses: map[netip.Addr]*address{ip: addr}},
 				}
 				test.before(addr)
-				call := l.beginCall(ip, "", time.Now())
+				call := l.beginCall(ip, "", fsm.State{}, time.Now())
 				test.meanwhile(addr)
 				go l.endCall(call, test.isUnchanged, func() {})
 				hasNews := true

@@ -22,8 +22,6 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 		term: l.lead.term, readyAt: l.lead.readyAt, wroteLast: l.lead.wroteLast,
 	}
 	request := buildRequest(facts)
-	addr.prepareClaim(l.unfinished[place.IP], state.Orders[place.IP], l.lead.readyAt, now)
-	request.Sparing = l.cfg.hasQuota() && addr.refusals.isOld(now)
 
 	if facts.isKnownElsewhere() {
 		l.lead.orderedAt = now // A ticket probably follows at once, so updateLog holds other entries back.
@@ -44,7 +42,8 @@ func (l *loop) claimAddress(place placement.Placement, state fsm.State, now time
 
 	fence := &claimFence{node: l.Node, lead: l.lead, order: order, logsOrder: logsOrder}
 	request.Fence = fence.takeTicket
-	call := l.beginCall(place.IP, place.Member, now)
+	call := l.beginCall(place.IP, place.Member, state, now)
+	request.Sparing = l.cfg.hasQuota() && addr.refusals.isOld(now)
 	request.OnFailedPolls = func() { l.postToLoop(func(*loop) { call.pollsFail = true }) }
 	l.wg.Go(func() {
 		outcome, err := l.cfg.Claimer.Ensure(call.ctx, request)

@@ -147,7 +147,7 @@ func (l *loop) noteFenceFacts(lead *leaderState, order fsm.Order, fromInstance s
 	}
 	addr := lead.addresses[order.IP]
 	if fromInstance != "" {
-		addr.noteVacancy(false) // An address that an instance has is not vacant.
+		addr.noteOccupied()
 		l.noteLastSeenAt(order.IP, fromInstance)
 	}
 	if order.Code == fsm.MoveDrift {

@@ -119,7 +119,12 @@ func (l *loop) trackManual(decision placement.Decision, now time.Time) {
 		if slices.Contains(l.lead.manual, entry) || l.hint.Load().Has(entry.ip) {
 			continue
 		}
-		l.lead.addressOf(entry.ip).noteManualAdded(entry.member == l.cfg.Member.ID, now)
+		addr := l.lead.addressOf(entry.ip)
+		if entry.member == l.cfg.Member.ID {
+			addr.requireClaim(reclaimManual, now)
+		} else {
+			addr.noteManualElsewhere(now)
+		}
 	}
 	l.lead.manual = current
 	if len(removed) > 0 && l.cfg.Manual != nil {

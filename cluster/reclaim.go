@@ -26,7 +26,7 @@ func (n *Node) NoteLapse(ip netip.Addr, term uint64) {
 			return // The claim has ended with its term anyway, and a later term makes its own claim.
 		}
 		addr := l.lead.addressOf(ip)
-		addr.noteLapse(time.Now())
+		addr.requireClaim(reclaimLapsed, time.Now())
 		if addr.call != nil && addr.call.to != "" {
 			addr.call.cancel() // That call would take the missing claim for a drift.
 		}

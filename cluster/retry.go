@@ -13,6 +13,16 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
+// failedCall is a call of the Claimer that has failed, and what follows from that.
+type failedCall struct {
+	order   fsm.Order
+	outcome assigner.Outcome
+	err     error
+
+	refusals refusalSeries // the address's series, including this call
+	retryAt  time.Time     // the earliest time for the next call
+}
+
 // noteFailure records that a call of the Claimer has failed, and schedules the next call.
 func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err error) {
 	now := time.Now()
@@ -25,20 +35,26 @@ func (l *loop) noteFailure(a *address, o fsm.Order, out assigner.Outcome, err er
 	if out.Away {
 		l.noteFoundElsewhere(a, o.IP, out.From, now)
 	}
+	refusals := a.refusals
+	if l.cfg.hasQuota() { // The series only serves to spare requests.
+		refusals.noteOutcome(o.To, out, err)
+	}
+	delay := retryDelay(a.failures, a.failingFor(now), err)
+	if refusals.isLong(now) {
+		delay = l.takeTurn(a, out, now).Sub(now)
+	}
 	was := a.lastCause
-	a.noteFailure(o, out, err, l.cfg.hasQuota(), now)
-	delay := retryDelay(a.failures, now.Sub(a.failingSince), err)
+	a.noteFailure(failedCall{order: o, outcome: out, err: err, refusals: refusals, retryAt: now.Add(delay)}, now)
+
 	isCauseOpen := l.self.faultOf(causeClaim) == "" || l.selfTest.hasNewOption(o.IP, l.published.Load().decision)
 	switch {
-	case a.refusals.isLong(now):
-		delay = l.takeTurn(out, now).Sub(now)
+	case refusals.isLong(now):
 		if out.Declined {
 			l.tryNextTarget(o, err, now)
 		}
 	case isOwnFault(err) && isCauseOpen: // a self-test tells whether this node or the target is at fault
 		l.selfTest.requestAfter(err, fsm.Refusal{IP: o.IP, Member: o.To}, now)
 	}
-	a.scheduleRetry(o, now.Add(delay))
 	// Only its text tells what an operator's program has run into, and that text may have a time in it.
 	hasNewOutput := was.Key == view.CauseOtherError && oneline.WithoutNumbers(a.lastCause.Text) != oneline.WithoutNumbers(was.Text)
 	if a.lastCause.Key != was.Key || hasNewOutput {

@@ -44,17 +44,16 @@ func (r refusalSeries) hasLongRefused(id string, now time.Time) bool {
 	return r.isLong(now) && slices.Contains(r.targets, id)
 }
 
-// noteClaim notes that a claim begins now. Until the cloud has refused this leader, the series dates from this claim,
-// or from the accepted order in the log. A leader that became ready at readyAt, only a short time ago, cannot know what
-// has held up the unfinished move. It assumes a refusal, so that a series does not become short under each new leader.
-func (r *refusalSeries) noteClaim(move unfinishedMove, logged fsm.Order, readyAt, now time.Time) {
-	if len(r.targets) > 0 {
-		return
+// dateFirstAttempt returns when a series of refusals has begun if the cloud refuses the claim of ip that begins now.
+// That is now, or when the cloud accepted the order in the log. A leader that became ready only a short time ago cannot
+// know what has held up an unfinished move. It assumes a refusal, so that a series does not become short under each new
+// leader.
+func (l *loop) dateFirstAttempt(ip netip.Addr, state fsm.State, now time.Time) time.Time {
+	first := fsm.Earliest(now, state.Orders[ip].ByOurClock().Accepted)
+	if now.Sub(l.lead.readyAt) < longRefusalAge {
+		first = fsm.Earliest(first, l.unfinished[ip].began)
 	}
-	r.since = fsm.Earliest(now, logged.ByOurClock().Accepted)
-	if now.Sub(readyAt) < longRefusalAge {
-		r.since = fsm.Earliest(r.since, move.began)
-	}
+	return first
 }
 
 // noteOutcome notes how a failed call for the member id has ended.
@@ -66,12 +65,12 @@ func (r *refusalSeries) noteOutcome(id string, outcome assigner.Outcome, err err
 	}
 }
 
-// takeTurn returns when an address whose refusal is long is tried again, after an attempt with this outcome. All such
+// takeTurn returns when refused, whose refusal is long, is tried again after an attempt with this outcome. All such
 // addresses take turns, and share what the verifications of the other addresses leave of hourlyRequests.
-func (l *loop) takeTurn(outcome assigner.Outcome, now time.Time) time.Time {
+func (l *loop) takeTurn(refused *address, outcome assigner.Outcome, now time.Time) time.Time {
 	available := float64(hourlyRequests)
 	for _, addr := range l.lead.addresses {
-		if !addr.refusals.isLong(now) {
+		if addr != refused && !addr.refusals.isLong(now) {
 			available -= 1 / l.cfg.VerifyInterval.Hours()
 		}
 	}

@@ -27,7 +27,7 @@ func (l *loop) verifyAddress(place placement.Placement, state fsm.State, now tim
 	verifier := l.lead.verifier
 	mayMove := !addr.isConfirmed() || addr.mustVerify
 	lastSeen := assigner.Holding{Instance: addr.instance}
-	call := l.beginCall(place.IP, "", now)
+	call := l.beginCall(place.IP, "", state, now)
 	l.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(call.ctx, cloudReadTimeout)
 		defer cancel()
@@ -37,7 +37,7 @@ func (l *loop) verifyAddress(place placement.Placement, state fsm.State, now tim
 		holding, err := l.readHolder(ctx, place.IP, verifier)
 		l.endCall(call, err == nil && holding == lastSeen, func() {
 			if holding.HeldByKeepalived {
-				addr.noteHeldByKeepalived()
+				addr.requireClaim(reclaimFromKeepalived, time.Now())
 			}
 			switch {
 			case addr.target != place.Member:
@@ -82,7 +82,6 @@ func (l *loop) handleVerification(
 	if outdated {
 		holding.Instance = lastMove.To
 	}
-	addr.noteVacancy(holding.Vacant)
 	l.noteLastSeenAt(order.IP, holding.Instance)
 	foundAt := l.replica.State().MemberWith(holding.Instance).ID
 	step := placement.NextStep(order.To, unanswered.To, true, foundAt)
@@ -90,10 +89,10 @@ func (l *loop) handleVerification(
 		step = placement.NextStep(order.To, "", true, foundAt)
 		l.abandonOrder(addr, unanswered)
 	}
+	addr.noteVerified(holding, step)
 	outcome := assigner.Outcome{Instance: holding.Instance, Confirmed: now}
 	switch {
 	case step == placement.StepAdopt:
-		addr.forgetAbandoned()
 		l.noteConfirmed(addr, l.addEarlierAttempts(unanswered.ByOurClock()), outcome)
 	case holding.Unknown: // the provider cannot tell the holder, so the log counts
 		addr.noteUnverifiable(l.replica.State().Claims[order.IP].Instance, l.cfg.VerifyInterval)
@@ -103,7 +102,7 @@ func (l *loop) handleVerification(
 		l.noteConfirmed(addr, order, outcome)
 	default:
 		l.noteFoundElsewhere(addr, order.IP, holding.Instance, now)
-		addr.noteVerifiedElsewhere(l.cfg.VerifyInterval)
+		addr.resumeAt(time.Now().Add(chooseVerifyDelay(l.cfg.VerifyInterval)))
 	}
 }
 
