@@ -60,9 +60,9 @@ func cleanValue(v reflect.Value, clean func(string) string) {
 	case reflect.Pointer:
 		cleanValue(v.Elem(), clean)
 	case reflect.Struct:
-		for _, field := range v.Fields() {
+		for i := range v.NumField() { // v.Fields would allocate, and every message and log entry passes here.
 			// The fields of an embedded struct are decoded even if its type is not exported.
-			if field.CanSet() || field.Kind() == reflect.Struct {
+			if field := v.Field(i); field.CanSet() || field.Kind() == reflect.Struct {
 				cleanValue(field, clean)
 			}
 		}

@@ -57,3 +57,14 @@ func TestCleanFields(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// TestCleanFieldsAllocatesNothing: it runs for each poll and each entry of the log.
+func TestCleanFieldsAllocatesNothing(t *testing.T) {
+	message := &struct {
+		Name   string
+		Checks []struct{ Name, Output string }
+	}{Name: "lb1", Checks: make([]struct{ Name, Output string }, 8)}
+	if count := testing.AllocsPerRun(10, func() { CleanFields(message, Clean) }); count > 0 {
+		t.Errorf("%v allocations", count)
+	}
+}
