@@ -146,7 +146,9 @@ func (t toldCause) isKnownToSender(now time.Time, answers map[string]Answer) boo
 }
 
 // takeAlert takes the step that is due, and returns its alert, if it has one.
-func (w *outageWatch) takeAlert(now time.Time, status view.Diagnosis, answers map[string]Answer) (due alert, isDue bool) {
+func (w *outageWatch) takeAlert(
+	now time.Time, status view.Diagnosis, answers map[string]Answer,
+) (due alert, isDue bool) {
 	choice := w.chooseStep(now, status)
 	event := fsm.Event{
 		Kind: outageKey.kind, Finding: codeOutage, At: now, Term: status.Raft.Term, Leader: status.Raft.Leader,

@@ -153,8 +153,8 @@ func (s Status) countUnsettled(errorsCount func(Address) bool) int {
 }
 
 // IsHeld returns the value of buoy_address_held for a, which is one of the addresses of a leader's JudgeClients. A
-// critical rule reads it, so it follows only the Condition of the holder. It therefore stays 1 in some states with a bad
-// Outcome: in a doubt, and while a working HAProxy answers some requests with errors.
+// critical rule reads it, so it follows only the Condition of the holder. It therefore stays 1 in some states with a
+// bad Outcome: in a doubt, and while a working HAProxy answers some requests with errors.
 func (s Diagnosis) IsHeld(a AddressClients) bool {
 	isThere := a.State == AddressClaimed || a.State == AddressUnverified || a.State == AddressPaused
 	mayServeSilently := slices.Contains(s.MayServe, a.Holder) || a.IsOnStoppedHolder()

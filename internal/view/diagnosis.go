@@ -18,7 +18,8 @@ type Diagnosis struct {
 	MayBeElsewhere bool `json:"-"`
 	// MayServe names the holders that do not answer this node, while nothing shows that their clients fail.
 	MayServe []string `json:"-"`
-	// ReplaysLog says that this node has a leader, but has not applied the log yet, so that it does not know the holder.
+	// ReplaysLog says that this node has a leader, but has not applied the log yet, so that it does not know the
+	// holder.
 	ReplaysLog bool `json:"-"`
 }
 

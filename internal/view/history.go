@@ -136,7 +136,8 @@ func AddRecovery(faults []Fault, self string, lost []Member, lastEntry, now time
 			break
 		}
 	}
-	fact := fmt.Sprintf("the cluster was recovered on %s, without %s", self, JoinNames(slices.Sorted(slices.Values(names)), "and"))
+	slices.Sort(names)
+	fact := fmt.Sprintf("the cluster was recovered on %s, without %s", self, JoinNames(names, "and"))
 	return append(faults, Fault{At: now.UTC(), Until: new(now.UTC()), Code: NoLeader, Health: HealthWarning, Member: self, SeenBy: self, Fact: fact})
 }
 

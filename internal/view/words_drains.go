@@ -72,7 +72,8 @@ func (s Status) DescribeLosses(member, rejoin string) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s, although %s. To keep the address on %s, first run: %s", resume, next.Loss, holder.ID, undo))
 		case next.Loss != "":
 			const format = "%s, so clients of %s may get errors. If they do, get the address back: %s && %s"
-			lines = append(lines, fmt.Sprintf(format, next.Loss, ip.IP, undo, string(s.FormatTransferCommand(ip, holder.ID))))
+			transfer := string(s.FormatTransferCommand(ip, holder.ID))
+			lines = append(lines, fmt.Sprintf(format, next.Loss, ip.IP, undo, transfer))
 		}
 	}
 	return lines

@@ -47,7 +47,8 @@ func (p *parts) runNode(ctx, stopRequest context.Context) error {
 		case err := <-done:
 			return err
 		case <-progress.C:
-			sdNotify(fmt.Sprintf("STATUS=%s\nEXTEND_TIMEOUT_USEC=%d", describeStopProgress(p.node.Status().Status), stopExtension.Microseconds()), p.log)
+			progress := describeStopProgress(p.node.Status().Status)
+			sdNotify(fmt.Sprintf("STATUS=%s\nEXTEND_TIMEOUT_USEC=%d", progress, stopExtension.Microseconds()), p.log)
 		case <-stuck:
 			return ErrStuck
 		}

@@ -61,7 +61,8 @@ func findCheckedProcess(argv []string, text string) string {
 			names = append(names, path.Base(word))
 		}
 	}
-	if len(names) != 1 || !processName.MatchString(names[0]) || !slices.Contains(exactNameCommands, command.String()) || names[0] == "." {
+	isExact := slices.Contains(exactNameCommands, command.String())
+	if len(names) != 1 || !processName.MatchString(names[0]) || !isExact || names[0] == "." {
 		return ""
 	}
 	const maxNameLength = 15 // bytes of a name that the kernel stores, and that pgrep and pkill compare
