@@ -127,7 +127,10 @@ func (s *scene) cutOffAfterFailbacks(rounds int) {
 	for round := range rounds {
 		lb3.awaitOutput("lb2 has the address", "buoy transfer lb2 && echo done", "done")
 		lb1.awaitOwnReturn()
-		transferred := lb3.start("timeout 5 buoy transfer lb1 || true") // The cut may make it fail.
+		// The leader refuses the first attempt if a poll from the last cut has just timed out. The next cut may make
+		// either attempt fail.
+		const transfer = "timeout 5 buoy transfer lb1"
+		transferred := lb3.start(transfer + " || { sleep 1; " + transfer + "; } || true")
 		await("lb1 has not got the address", func() bool { return s.isCarriedBy(lb1) && !isAtStandby() })
 		if round%4 == 3 {
 			time.Sleep(4 * time.Second)
