@@ -41,8 +41,8 @@ func (s *Facts) addressProblems() []view.Finding {
 			found = append(found, f.At(ip.IP))
 		case ip.Moving == nil && holder.State == view.StateDrained && s.Next == nil:
 			fact := fmt.Sprintf("%s is on %s, which is drained, and no other member can take it", ip.IP, holder.ID)
-			found = append(found, view.NewFinding(view.NoSpare, fact).Because("holder drained", ip.IP).About(holder.ID).
-				Advise("repair another balancer before you stop this one"))
+			f := view.NewFinding(view.NoSpare, fact).Because(view.CauseHolderDrained, ip.IP).About(holder.ID)
+			found = append(found, f.Advise("repair another balancer before you stop this one"))
 		}
 	}
 	return found

@@ -14,6 +14,10 @@ const CauseOwnPort Cause = "own port"
 // CauseSilentMachine is the Cause of the finding about a member whose machine cannot be reached at all.
 const CauseSilentMachine Cause = "silent machine"
 
+// CauseHolderDrained is the Cause of the finding that an address cannot leave its drained holder. Its only argument is
+// that address.
+const CauseHolderDrained Cause = "holder drained"
+
 // CauseNoAddress returns the key for the error that the cloud does not know ip.
 func CauseNoAddress(ip netip.Addr) Cause { return Cause("no address " + ip.String()) }
 

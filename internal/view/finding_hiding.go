@@ -24,10 +24,21 @@ func indexFindings(lists ...[]Finding) findingIndex {
 	index := findingIndex{}
 	for _, list := range lists {
 		for i := range list {
-			index[list[i].Address] = append(index[list[i].Address], &list[i])
+			addr := list[i].concernedAddress()
+			index[addr] = append(index[addr], &list[i])
 		}
 	}
 	return index
+}
+
+// concernedAddress returns the floating IP that f is about, or the zero Addr. The warning about a drained holder exists
+// once for each address, but has that address only in its Args.
+func (f Finding) concernedAddress() netip.Addr {
+	if f.Cause == CauseHolderDrained && len(f.Args) == 1 {
+		addr, _ := netip.ParseAddr(f.Args[0]) // An error leaves the zero Addr, which is related to all findings.
+		return addr
+	}
+	return f.Address
 }
 
 // hasRelated reports whether matches accepts one of the findings that may have to do with f. Findings about different
@@ -36,8 +47,8 @@ func (index findingIndex) hasRelated(f Finding, matches func(Finding) bool) bool
 	hasMatch := func(list []*Finding) bool {
 		return slices.ContainsFunc(list, func(other *Finding) bool { return matches(*other) })
 	}
-	if f.Address.IsValid() {
-		return hasMatch(index[netip.Addr{}]) || hasMatch(index[f.Address])
+	if addr := f.concernedAddress(); addr.IsValid() {
+		return hasMatch(index[netip.Addr{}]) || hasMatch(index[addr])
 	}
 	for _, list := range index {
 		if hasMatch(list) {
