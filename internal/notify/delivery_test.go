@@ -188,11 +188,12 @@ func TestAFailingServerHasOneWarning(t *testing.T) {
 func TestAnEditedURLSendsNoCopies(t *testing.T) {
 	refused, stays, staysAfter, corrected := &fakeTarget{hangs: true}, &fakeTarget{}, &fakeTarget{}, &fakeTarget{}
 	withAlerts(t, func(a *Alerts, log *testutil.Buffer) {
-		a.Replace(newAlerts([]urlTarget{{stays, "to=a,typo", "a"}, {refused, "to=a,typo", "typo"}}, logger(log)))
+		before := []urlTarget{{stays, "to=a,typo", "a", ""}, {refused, "to=a,typo", "typo", ""}}
+		a.Replace(newAlerts(before, logger(log)))
 		wait(time.Second)
 		a.Notify(moved("lb2", "one"))
 		wait(time.Second)
-		a.Replace(newAlerts([]urlTarget{{staysAfter, "to=a,b", "a"}, {corrected, "to=a,b", "b"}}, logger(log)))
+		a.Replace(newAlerts([]urlTarget{{staysAfter, "to=a,b", "a", ""}, {corrected, "to=a,b", "b", ""}}, logger(log)))
 		wait(time.Second)
 		if len(stays.titles) != 1 || len(staysAfter.titles) != 0 || len(corrected.titles) != 1 {
 			t.Errorf("a got %q and %q, b got %q", stays.titles, staysAfter.titles, corrected.titles)

@@ -7,12 +7,14 @@ import (
 
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/textfile"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // urlTarget is a target with its URL and, for mail, its recipient. Together they identify it.
 type urlTarget struct {
 	target
 	url, recipient string
+	least          view.Severity // the least severity that the target gets; empty if it gets all alerts
 }
 
 func (t urlTarget) isSameAs(other urlTarget) bool {
@@ -28,7 +30,7 @@ func splitByRecipient(t target, url string) (all []urlTarget) {
 	for _, recipient := range shared.to {
 		own := *shared
 		own.recipient = recipient
-		all = append(all, urlTarget{&own, url, recipient})
+		all = append(all, urlTarget{target: &own, url: url, recipient: recipient})
 	}
 	return all
 }
