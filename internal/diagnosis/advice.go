@@ -7,7 +7,6 @@ const (
 	commandStartBuoy remedy.Command = "sudo systemctl start buoy"
 	commandLog       remedy.Command = "sudo journalctl -u buoy"
 	commandResume    remedy.Command = "sudo buoy resume"
-	commandInvite    remedy.Command = "sudo buoy invite"
 )
 
 var (

@@ -70,7 +70,7 @@ func (s *Facts) clusterSizeFindings() (found []view.Finding) {
 	case 1:
 		advice := remedy.Advise("add a balancer and a witness, or two balancers")
 		if s.Node.Pair {
-			advice = remedy.Advise("add the second balancer of the pair: %s", commandInvite)
+			advice = remedy.Advise("add the second balancer of the pair: %s", view.CommandInvite)
 		}
 		f := view.NewFinding(view.TooFewMembers, "there is no other member to take over from "+s.Self)
 		return []view.Finding{f.WithAdvice(advice)}

@@ -52,8 +52,7 @@ func adviseOnLostMember(status view.Status, f view.Finding, m view.Member) view.
 	case m.Off:
 		return f
 	}
-	const advice = ". If the machine is gone for good, remove it and invite a new one: %s, %s"
-	return f.WithAdvice(f.Advice().Append(advice, remedy.Commandf("sudo buoy remove %s", f.Member), commandInvite))
+	return f.AdviseRemoval()
 }
 
 // These causes explain why a member that runs takes no part in the cluster.

@@ -122,7 +122,7 @@ func adviseOnLostPartner(status view.Status, f view.Finding, m view.Member) view
 		return f
 	}
 	const advice = "start the machine, and buoy on it. If it is gone for good, invite a new one on %s: %s"
-	return f.Advise(advice, partner.ID, commandInvite)
+	return f.Advise(advice, partner.ID, view.CommandInvite)
 }
 
 // isOwnHoldUnconfirmed reports whether the log names this node, a member of a pair without a leader, as the holder, and
