@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -79,11 +78,12 @@ func checkWatchedAddresses(cfg *config.Config) []error {
 
 // checkAlerts validates the alert URLs that are written in the configuration. It skips entries that name a file.
 func checkAlerts(entries []string) error {
-	for i, entry := range entries {
-		if strings.HasPrefix(entry, "file:") {
+	for i, text := range entries {
+		entry, _ := notify.ParseEntry(text) // The package config has accepted it.
+		if _, isFile := entry.File(); isFile {
 			continue
 		}
-		if err := notify.CheckURL(entry); err != nil {
+		if err := notify.CheckURL(entry.Target); err != nil {
 			return &notify.Error{Key: fmt.Sprintf("alerts[%d]", i), Err: err}
 		}
 	}

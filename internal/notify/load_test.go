@@ -4,8 +4,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 func TestURLsThatAreRefused(t *testing.T) {
@@ -106,5 +109,80 @@ func TestTargetThatIsListedTwiceCountsOnce(t *testing.T) {
 	targets, err := loadTargets([]string{server + "a@example.com", server + "b@example.com", server + "a@example.com"})
 	if err != nil || len(targets) != 2 {
 		t.Errorf("%d targets, %v", len(targets), err)
+	}
+}
+
+// writeURLs writes a file of URLs, and returns its entry.
+func writeURLs(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "alerts")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return "file:" + path
+}
+
+func TestSeverityAsPeopleTypeIt(t *testing.T) {
+	const url = "smtp://host/?from=buoy@example.com&to=a@example.com, critical@example.com"
+	for before, want := range map[string]view.Severity{
+		"": "", " \t": "", "info ": view.SeverityInfo, "warning ": view.SeverityWarning,
+		"critical ": view.SeverityCritical, "critical\t": view.SeverityCritical, "  Critical   ": view.SeverityCritical,
+		"CRITICAL: ": view.SeverityCritical, "critical:": view.SeverityCritical, "critical : ": view.SeverityCritical,
+	} {
+		for _, entry := range []string{before + url, writeURLs(t, "\ufeff"+before+url+" \r\n")} {
+			targets, err := loadTargets([]string{entry})
+			if err != nil || len(targets) != 2 {
+				t.Fatalf("%q: %d targets, %v", before, len(targets), err)
+			}
+			for _, got := range targets {
+				if got.least != want || got.url != url {
+					t.Errorf("%q: %q for %q, want %q", before, got.least, got.url, want)
+				}
+			}
+		}
+	}
+}
+
+func TestLeastSeverityOfEachTarget(t *testing.T) {
+	const one, two = "slack://T0/B0/hushhush", "generic+https://example.com/hush"
+	file := writeURLs(t, one+"\ninfo "+two)
+	for name, tc := range map[string]struct {
+		entries []string
+		want    []view.Severity
+	}{
+		"a file":                 {[]string{file}, []view.Severity{"", "info"}},
+		"a word before the file": {[]string{"critical " + file}, []view.Severity{"critical", "info"}},
+		"the lower one first":    {[]string{"warning " + one, "critical " + one}, []view.Severity{"warning"}},
+		"the lower one last":     {[]string{"critical " + one, "warning " + one}, []view.Severity{"warning"}},
+		"once without a word":    {[]string{"critical " + one, file}, []view.Severity{"", "info"}},
+	} {
+		targets, err := loadTargets(tc.entries)
+		var got []view.Severity
+		for _, each := range targets {
+			got = append(got, each.least)
+		}
+		if err != nil || !slices.Equal(got, tc.want) {
+			t.Errorf("%s: %q, %v; want %q", name, got, err, tc.want)
+		}
+	}
+}
+
+func TestWrongSeverities(t *testing.T) {
+	const url, allowed = "slack://T0/B0/hushhush", "; allowed: one of info, warning and critical"
+	for line, want := range map[string]string{
+		"hush " + url:             "unknown word before the URL" + allowed,
+		"hush:\t" + url:           "unknown word before the URL" + allowed,
+		"criticals " + url:        "unknown word before the URL" + allowed,
+		"warning critical " + url: "unknown word before the URL" + allowed,
+		"warning,critical " + url: "unknown word before the URL" + allowed,
+		"critical":                "no URL follows the severity" + allowed,
+		"Critical: \r\n" + url:    "no URL follows the severity" + allowed,
+		"critical\u00a0" + url:    "contains a no-break space",
+		"critical slack://hush":   "expected slack://",
+	} {
+		_, err := loadTargets([]string{writeURLs(t, "# pager\n"+line)})
+		if err == nil || !strings.Contains(err.Error(), "line 2: "+want) || strings.Contains(err.Error(), "hush") {
+			t.Errorf("%q: %v, want %q and no secret", line, err, want)
+		}
 	}
 }

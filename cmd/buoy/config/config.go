@@ -58,7 +58,7 @@ type Config struct {
 	Provider        Provider
 	Checks          []Check // names are unique
 	Hooks           Hooks
-	Alerts          []string // each is a URL without secrets, or file:PATH for a file that lists URLs
+	Alerts          []string // each is a notify.Entry: a URL without secrets, or a file that lists URLs
 	Log             Log
 
 	Source string // the text from which the configuration was parsed

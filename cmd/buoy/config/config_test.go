@@ -156,7 +156,10 @@ func TestValues(t *testing.T) {
 			OnMaster: []string{"/bin/x", "eth1", "a b"}, OnStop: []string{"/bin/y", "a b"}, Notify: []string{"/bin/n", "c d"}, Timeout: 30 * time.Second,
 		}},
 		{"alerts: [' smtp://h/?from=a@b.c&to=d@e.f,\tg@e.f']", func(c *Config) any { return c.Alerts }, []string{
-			" smtp://h/?from=a@b.c&to=d@e.f,\tg@e.f",
+			"smtp://h/?from=a@b.c&to=d@e.f,\tg@e.f",
+		}},
+		{"alerts:\n- Critical  smtp://h\n- 'warning:  file:/a'", func(c *Config) any { return c.Alerts }, []string{
+			"critical smtp://h", "warning file:/a",
 		}},
 		{"alerts: ['smtp://127.0.0.1:25/?from=a@b.c&to=d@e.f&starttls=no', 'file:/etc/buoy/alerts']", func(c *Config) any { return c.Alerts }, []string{
 			"smtp://127.0.0.1:25/?from=a@b.c&to=d@e.f&starttls=no", "file:/etc/buoy/alerts",

@@ -326,10 +326,24 @@ func TestErrorsHoldNoAlertURLs(t *testing.T) {
 		"alerts: ['smtp://u:pa/hush@h/?from=a@b.c', 'smtp://u:hush@h/']", "alerts: 'pager://hush'", "alerts: [{hush: hush}]",
 		"alerts: ['https://hooks.slack.com/services/T0/B0/hush']", "alerts: [smtp://u:hush@h/", "alert: ['slack://T0/B0/hush']",
 		"alerts:\n- slack://T0/B0/hush\n- >\n  slack://T0/B0/hush",
+		"alerts: [critical smtp://u:hush@h/]", "alerts: ['critical\thttps://h/hush']", "alerts: info https://h/hush",
+		"alerts: ['urgent\thttps://h/hush']", "alerts: [hushhush file:/a]", "alerts:\n- critical: https://h/hush",
+		"alerts: [critical: https://h/hush]",
 	} {
 		_, err := parseText(t, with(yaml))
 		if err == nil || strings.Contains(strings.ReplaceAll(err.Error(), "{hush: hush}", ""), "hush") {
 			t.Errorf("%s: %v", yaml, err)
+		}
+	}
+}
+
+func TestAWrongSeverityNamesTheRightOnes(t *testing.T) {
+	for _, item := range []string{"urgent smtp://h/", "urgent file:/a", "critical", "critical:", "critical: file:/a"} {
+		_, err := parseText(t, with("alerts:\n- "+item))
+		wrong, ok := errors.AsType[*Error](err)
+		if !ok || len(wrong.Problems) != 1 || wrong.Problems[0].Line != 6 ||
+			!strings.Contains(wrong.Problems[0].Message, "info, warning and critical") {
+			t.Errorf("%s: %v", item, err)
 		}
 	}
 }

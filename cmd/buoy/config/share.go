@@ -6,9 +6,9 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/buoy-lb/buoy/assigner/clouds"
+	"github.com/buoy-lb/buoy/internal/notify"
 )
 
 // addressPlaceholder stands for the machine's own address in a shared configuration. Compose replaces it with the address
@@ -117,16 +117,17 @@ func (s *Shared) shareTLS(t TLS) mapping {
 // shareAlerts returns the list of alerts for the new machine. It adds each file of URLs to s.Files, under a path in
 // /etc/buoy.
 func (s *Shared) shareAlerts(alerts []string) (list []any) {
-	for _, entry := range alerts {
-		if here, ok := strings.CutPrefix(entry, "file:"); ok {
+	for _, text := range alerts {
+		entry, _ := notify.ParseEntry(text) // readAlerts has accepted it.
+		if here, ok := entry.File(); ok {
 			there := toStandardPath("alerts")
 			for n := 2; slices.ContainsFunc(s.Files, func(f SharedFile) bool { return f.TargetPath == there }); n++ {
 				there = toStandardPath(fmt.Sprintf("alerts-%d", n))
 			}
 			s.Files = append(s.Files, SharedFile{here, there})
-			entry = "file:" + there
+			entry = entry.WithFile(there)
 		}
-		list = append(list, entry)
+		list = append(list, entry.String())
 	}
 	return list
 }

@@ -215,3 +215,16 @@ func TestNewClusterTimingIsInherited(t *testing.T) {
 		}
 	}
 }
+
+func TestShareKeepsTheSeverityOfAlerts(t *testing.T) {
+	t.Setenv("CREDENTIALS_DIRECTORY", "/run/c")
+	member := mustParse(t, minimal+`alerts: ["critical file:${CREDENTIALS_DIRECTORY}/pager", "warning smtp://h/"]`)
+	files := member.Share(RoleWitness, false).Files
+	if !slices.Contains(files, SharedFile{"/run/c/pager", "/etc/buoy/alerts"}) {
+		t.Errorf("the file of URLs is not among %v", files)
+	}
+	c, text := compose(t, member, RoleWitness, MachineSettings{Node: newNode})
+	if !slices.Equal(c.Alerts, []string{"critical file:/etc/buoy/alerts", "warning smtp://h/"}) {
+		t.Errorf("composed:\n%s", text)
+	}
+}
