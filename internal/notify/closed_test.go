@@ -14,25 +14,8 @@ import (
 
 func newClosedMailbox() *fakeTarget {
 	f := &fakeTarget{}
-	f.fault.Store(new(error(closedMailboxError{refusedRecipientError{errors.New("550 no such mailbox")}})))
+	f.fault.Store(new(error(permanentRefusalError{error: refusedRecipientError{errors.New("550 no such mailbox")}})))
 	return f
-}
-
-func TestOnlyA5xxForTheRecipientClosesAMailbox(t *testing.T) {
-	for name, tc := range map[string]struct {
-		server *scriptedServer
-		want   bool
-	}{
-		"550 for the recipient": {&scriptedServer{refuses: "a@example.com"}, true},
-		"450 for the recipient": {&scriptedServer{greylists: "a@example.com"}, false},
-		"554 for the mail":      {&scriptedServer{rejectsMails: true}, false},
-		"554 as the greeting":   {&scriptedServer{greeting: "554 not today"}, false},
-	} {
-		_, err := tc.server.start(t, "a@example.com")[0].sendMessage(t.Context(), testMessage)
-		if err == nil || isClosedMailbox(err) != tc.want {
-			t.Errorf("%s: %#v", name, err)
-		}
-	}
 }
 
 func TestAClosedMailboxIsTriedEveryFiveMinutes(t *testing.T) {

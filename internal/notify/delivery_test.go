@@ -27,6 +27,8 @@ type scriptedServer struct {
 	greylists    string        // a recipient that gets a 450
 	stalls       string        // a recipient that gets no answer
 	greeting     string        // in place of the 220; the server hangs up after it
+	// answers replaces the usual answers to commands, such as EHLO.
+	answers map[string]string
 
 	mu       sync.Mutex
 	accepted []string // the recipient of each accepted mail
@@ -67,7 +69,10 @@ func (s *scriptedServer) serve(conn net.Conn) {
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
 		to, isRecipient := strings.CutPrefix(lines.Text(), "RCPT TO:")
 		to = strings.Trim(to, "<>")
+		command, _, _ := strings.Cut(lines.Text(), " ")
 		switch {
+		case s.answers[command] != "":
+			reply(s.answers[command])
 		case isRecipient && to == s.refuses:
 			reply("550 no such mailbox")
 		case isRecipient && to == s.greylists:

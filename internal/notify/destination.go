@@ -3,6 +3,7 @@ package notify
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,9 +21,9 @@ const (
 	sendTimeout = 10 * time.Second
 	// maxAlerts is how many alerts may wait for one destination that does not answer, with one address.
 	maxAlerts = 32
-	// closedMailboxDelay is the time between two attempts for a closed mailbox. fail2ban bans a machine after a few
+	// refusalDelay is the time from a permanent refusal to the next attempt. fail2ban bans a machine after a few
 	// refusals, and no recipient would get mail then.
-	closedMailboxDelay = 5 * time.Minute
+	refusalDelay = 5 * time.Minute
 )
 
 // retryDelays are the delays after each failure in a row. The last delay repeats: an outage may take hours, and its
@@ -43,11 +44,11 @@ type destination struct {
 	log    hclog.Logger
 	recent *recentFacts // shared by all destinations
 
-	wake    chan struct{} // signals that waiting or closedUntil has changed; has room for one value
+	wake    chan struct{} // signals that waiting or refusedUntil has changed; has room for one value
 	mu      sync.Mutex
 	waiting []message // messages of the same kind, code and subject keep their order
-	// closedUntil is when a closed mailbox may be tried again. Only a test is sent earlier.
-	closedUntil time.Time
+	// refusedUntil is when the wait after a permanent refusal ends. Only a test is sent earlier.
+	refusedUntil time.Time
 	// isMoveNext lets one message about a move go ahead of another that the target keeps refusing. Only sendQueued
 	// uses it.
 	isMoveNext bool
@@ -141,7 +142,7 @@ func (d *destination) postponeMessage(m message) {
 func (d *destination) sendQueued(ctx context.Context) {
 	for failures := 0; ctx.Err() == nil; {
 		m, ok := d.peekMessage()
-		reopens := d.watchClosedMailbox()
+		reopens := d.watchRefusal()
 		if !ok || reopens != nil {
 			select {
 			case <-d.wake:
@@ -160,7 +161,7 @@ func (d *destination) sendQueued(ctx context.Context) {
 			d.isMoveNext = false
 		case ctx.Err() == nil:
 			d.log.Warn("cannot send an alert", "title", m.Title, "attempt", failures, "error", err)
-			if isClosedMailbox(err) { // The refusal is not about m, and has a delay of its own.
+			if isPermanentRefusal(err) { // The refusal is not about m, and has a delay of its own.
 				failures = 0
 				continue
 			}
@@ -171,25 +172,25 @@ func (d *destination) sendQueued(ctx context.Context) {
 	}
 }
 
-// recordMailbox notes what the result of an attempt says about the mailbox. If a test finds it open again, the
+// recordRefusal starts the wait after a permanent refusal, if result is one. If a test succeeds during that wait, the
 // messages that wait are sent at once.
-func (d *destination) recordMailbox(result error) {
+func (d *destination) recordRefusal(result error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch {
-	case isClosedMailbox(result):
-		d.closedUntil = time.Now().Add(closedMailboxDelay)
-	case result == nil && time.Now().Before(d.closedUntil):
-		d.closedUntil = time.Time{}
+	switch refusal, isRefused := errors.AsType[permanentRefusalError](result); {
+	case isRefused:
+		d.refusedUntil = refusal.retryAt()
+	case result == nil && time.Now().Before(d.refusedUntil):
+		d.refusedUntil = time.Time{}
 		wakeup.Send(d.wake)
 	}
 }
 
-// watchClosedMailbox returns a channel that fires when the mailbox may be tried again, or nil if it may be tried now.
-func (d *destination) watchClosedMailbox() <-chan time.Time {
+// watchRefusal returns a channel that fires when the wait after a permanent refusal ends, or nil if there is none.
+func (d *destination) watchRefusal() <-chan time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if rest := time.Until(d.closedUntil); rest > 0 {
+	if rest := time.Until(d.refusedUntil); rest > 0 {
 		return time.After(rest)
 	}
 	return nil

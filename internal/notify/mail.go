@@ -56,18 +56,25 @@ func (m *mailer) serverAddress() string {
 // refusedRecipientError is the error of a mail server that works, but does not accept the recipient.
 type refusedRecipientError struct{ error }
 
-// closedMailboxError is a refusal of the recipient that the server calls permanent, by a code from 500 on.
-type closedMailboxError struct{ refusedRecipientError }
+// permanentRefusalError is an answer with a code from 500 on, at any step before DATA. The server has not seen the mail
+// by then, so it would refuse any other mail too.
+type permanentRefusalError struct {
+	error
+	at time.Time // when the server answered
+}
 
-func (e closedMailboxError) Unwrap() error { return e.refusedRecipientError }
+func (e permanentRefusalError) Unwrap() error { return e.error }
 
-func isClosedMailbox(err error) bool {
-	_, ok := errors.AsType[closedMailboxError](err)
+// retryAt returns when the server may be asked again.
+func (e permanentRefusalError) retryAt() time.Time { return e.at.Add(refusalDelay) }
+
+func isPermanentRefusal(err error) bool {
+	_, ok := errors.AsType[permanentRefusalError](err)
 	return ok
 }
 
 // sendMessage sends one mail, when it is its turn. It succeeds once the server has accepted the mail, however the
-// conversation ends.
+// conversation ends. It does not connect while a refusal of the login or the sender applies.
 func (m *mailer) sendMessage(ctx context.Context, alert message) (string, error) {
 	letter, err := m.buildMail(alert)
 	if err != nil {
@@ -79,6 +86,9 @@ func (m *mailer) sendMessage(ctx context.Context, alert message) (string, error)
 	}
 	var serverErr error
 	defer func() { release(serverErr) }()
+	if err := m.account.findRefusal(m.from, alert); err != nil {
+		return "", err
+	}
 	// The library leaves the connection open on some errors and ignores the end of ctx, so send closes
 	// the connection itself.
 	ctx, closeConn := context.WithTimeout(ctx, mailTimeout)
@@ -97,6 +107,7 @@ func (m *mailer) sendMessage(ctx context.Context, alert message) (string, error)
 	}
 	err = client.DialAndSendWithContext(ctx, letter)
 	if letter.IsDelivered() {
+		m.account.forgetRefusals(m.from)
 		answer := fmt.Errorf("%s answered %q for %s", m.displayName(), strings.TrimSpace(letter.ServerResponse()), m.recipient)
 		return m.redact(answer).Error(), nil
 	}
@@ -104,18 +115,31 @@ func (m *mailer) sendMessage(ctx context.Context, alert message) (string, error)
 	if isAboutServer(err) && !errors.Is(ctx.Err(), context.Canceled) {
 		serverErr = failure
 	}
+	if refusal, ok := errors.AsType[permanentRefusalError](failure); ok {
+		switch step, isAboutMail := errors.AsType[*mail.SendError](err); {
+		case !isAboutMail:
+			m.account.recordRefusal(anySender, refusal)
+		case step.Reason == mail.ErrSMTPMailFrom:
+			m.account.recordRefusal(m.from, refusal)
+		}
+	}
 	return "", failure
 }
 
 // describeFailure returns the error, without secrets, for the library's error err. ctx is that of the conversation.
 func (m *mailer) describeFailure(ctx context.Context, err error) error {
-	step, ok := errors.AsType[*mail.SendError](err)
-	isRefused := ok && step.Reason == mail.ErrSMTPRcptTo
+	step, isAboutMail := errors.AsType[*mail.SendError](err)
+	answer, isAnswer := errors.AsType[*textproto.Error](err)
+	isAboutRecipient := isAboutMail && step.Reason == mail.ErrSMTPRcptTo
 	switch {
-	case isRefused && step.ErrorCode() >= 500:
-		return closedMailboxError{refusedRecipientError{m.redact(step)}}
-	case isRefused:
+	case isAboutRecipient && step.ErrorCode() >= 500:
+		return permanentRefusalError{refusedRecipientError{m.redact(step)}, time.Now()}
+	case isAboutRecipient:
 		return refusedRecipientError{m.redact(step)}
+	case isAboutMail && step.Reason == mail.ErrSMTPMailFrom && step.ErrorCode() >= 500:
+		return permanentRefusalError{m.redact(step), time.Now()}
+	case !isAboutMail && isAnswer && answer.Code >= 500: // the greeting, EHLO, STARTTLS or AUTH
+		return permanentRefusalError{m.redact(err), time.Now()}
 	case errors.Is(ctx.Err(), context.DeadlineExceeded): // err only says that the connection is closed.
 		return fmt.Errorf("the server has not accepted the mail within %.0f s", mailTimeout.Seconds())
 	}

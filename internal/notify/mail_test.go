@@ -18,6 +18,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -41,6 +42,9 @@ type mailServer struct {
 	roots *x509.CertPool
 	addr  string
 	open  bool // accepts mail without a login
+
+	logins   atomic.Int32 // attempts, whether accepted or not
+	isLocked atomic.Bool  // even the right password is refused
 
 	mu    sync.Mutex
 	mails []receivedMail
@@ -121,7 +125,8 @@ func (s *session) AuthMechanisms() []string { return []string{sasl.Plain} }
 
 func (s *session) Auth(string) (sasl.Server, error) {
 	return sasl.NewPlainServer(func(_, user, password string) error {
-		if user != mailUser || password != mailPassword {
+		s.m.logins.Add(1)
+		if user != mailUser || password != mailPassword || s.m.isLocked.Load() {
 			return &smtp.SMTPError{Code: 535, Message: "no such user " + user + " with " + password}
 		}
 		s.in = true

@@ -56,7 +56,7 @@ func (a *Alerts) Test(ctx context.Context, id Identity, e fsm.Event, report func
 // sendOnce makes one attempt to send m. The error names the target, and Warnings shows it until an attempt succeeds.
 func (d *destination) sendOnce(ctx context.Context, m message) (answer string, err error) {
 	answer, err = d.sendMessage(ctx, m)
-	d.recordMailbox(err)
+	d.recordRefusal(err)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", d.displayName(), err)
 	}
