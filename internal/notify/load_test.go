@@ -37,6 +37,8 @@ func TestURLsThatAreRefused(t *testing.T) {
 		"slack://hushhush":                                  "slack://T000/B000/XXXX",
 		"slack://T0/B0/hushhush/more":                       "slack://T000/B000/XXXX",
 		"generic+https://":                                  "generic+https://host/path",
+		"slack+https:///hushhush":                           "slack+https://host/path",
+		"slack+http://host/hushhush":                        "unknown scheme",
 		"generic+ftp://host/hushhush":                       "unknown scheme",
 	} {
 		err := CheckURL(url)
@@ -93,7 +95,7 @@ func TestAlertsFromAFile(t *testing.T) {
 	write("# comment\n\nslack://T0/B0/hushhush\nslack://hush\n", 0o600)
 	refuse(path + ": line 4: expected slack://")
 	write("\"slack://T0/B0/hushhush\"\n", 0o600)
-	refuse("line 1: not a URL; allowed: smtp://, smtps://, slack://, generic+https://, without quotes")
+	refuse("line 1: not a URL; allowed: smtp://, smtps://, slack://, slack+https://, generic+https://, without quotes")
 	write("generic+https://example.com/hush\u200bhush\n", 0o600)
 	refuse("line 1: contains an invisible character (U+200B)")
 

@@ -28,18 +28,22 @@ func parseTarget(raw string) (target, error) {
 	}
 	u, err := url.Parse(raw)
 	if err != nil || u.Opaque != "" {
-		return nil, remedy.Add(errors.New("not a URL"), "allowed: smtp://, smtps://, slack://, generic+https://, without quotes; "+
-			"write @ in a password as %%40, and / as %%2F")
+		return nil, remedy.Add(errors.New("not a URL"),
+			"allowed: smtp://, smtps://, slack://, slack+https://, generic+https://, without quotes; "+
+				"write @ in a password as %%40, and / as %%2F")
 	}
 	switch u.Scheme {
 	case "smtp", "smtps":
 		return parseMailURL(u)
 	case "slack":
 		return parseSlackURL(raw)
+	case "slack+https":
+		return parseWebhookURL(u, slackBody)
 	case "generic+https", "generic+http":
-		return parseGenericURL(u)
+		return parseWebhookURL(u, genericBody)
 	}
-	return nil, remedy.Add(errors.New("unknown scheme"), "allowed: smtp, smtps, slack, generic+https, generic+http")
+	return nil, remedy.Add(errors.New("unknown scheme"),
+		"allowed: smtp, smtps, slack, slack+https, generic+https, generic+http")
 }
 
 // parseMailURL reads smtp://[user:password@]host[:port]/?from=ADDRESS&to=ADDRESS[,ADDRESS].
@@ -170,16 +174,18 @@ func parseSlackURL(raw string) (target, error) {
 	return &webhook{"slack://hooks.slack.com", address, slackBody, newRedactor(append(parts, address)...)}, nil
 }
 
-func parseGenericURL(u *url.URL) (target, error) {
+// parseWebhookURL reads FORMAT+https://host/path. body returns a message in that format.
+func parseWebhookURL(u *url.URL, body func(message) any) (target, error) {
+	format, scheme, _ := strings.Cut(u.Scheme, "+")
 	if u.Hostname() == "" || u.Fragment != "" {
-		return nil, errors.New("expected generic+https://host/path")
+		return nil, fmt.Errorf("expected %s+https://host/path", format)
 	}
 	if _, err := parsePort(u, 443); err != nil {
 		return nil, err
 	}
 	name := u.Scheme + "://" + u.Host
 	to := *u
-	to.Scheme = strings.TrimPrefix(u.Scheme, "generic+")
+	to.Scheme = scheme
 	// Everything but the scheme and the host may be secret.
 	secrets := []string{to.String(), to.RequestURI(), strings.Trim(to.Path, "/"), to.RawQuery}
 	secrets = append(secrets, strings.Split(to.EscapedPath(), "/")...)
@@ -194,7 +200,7 @@ func parseGenericURL(u *url.URL) (target, error) {
 		redact.Remember(password)
 		secrets = append(secrets, password, u.User.String())
 	}
-	return &webhook{name, to.String(), genericBody, newRedactor(secrets...)}, nil
+	return &webhook{name, to.String(), body, newRedactor(secrets...)}, nil
 }
 
 // maxAnswer is the maximum length, in characters, of a message that quotes a server's answer.

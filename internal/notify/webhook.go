@@ -22,7 +22,7 @@ type webhook struct {
 func genericBody(m message) any { return m }
 
 // slackBody returns the message in the format of Slack's incoming webhooks
-// (https://docs.slack.dev/messaging/sending-messages-using-incoming-webhooks/).
+// (https://docs.slack.dev/messaging/sending-messages-using-incoming-webhooks/). Mattermost and Discord accept it too.
 func slackBody(m message) any {
 	return struct {
 		Text string `json:"text"`

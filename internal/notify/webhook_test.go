@@ -86,6 +86,25 @@ func TestSlack(t *testing.T) {
 	}
 }
 
+func TestSlackBodyAtAnyURL(t *testing.T) {
+	const path = "/hooks/tokentoken/slack?key=hushhush"
+	to, err := parseTarget("slack+https://chat.example.com:8065" + path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hook := to.(*webhook)
+	if hook.url != "https://chat.example.com:8065"+path || to.displayName() != "slack+https://chat.example.com:8065" {
+		t.Errorf("%s would ask %s", to.displayName(), hook.url)
+	}
+	s, got := hookServer(t, 403, "tokentoken and hushhush are wrong")
+	hook.url = s.URL + path
+	_, err = to.sendMessage(t.Context(), testMessage)
+	checkRedacted(t, err, "403")
+	if r := <-got; len(r.body) != 1 || r.body["text"] != "*"+testMessage.Title+"*\n"+testMessage.Text {
+		t.Errorf("got %+v", r)
+	}
+}
+
 // TestWebhookErrorsHoldNoSecret: no error holds the URL, with which every reader of the log could post.
 func TestWebhookErrorsHoldNoSecret(t *testing.T) {
 	for status, text := range map[int]string{

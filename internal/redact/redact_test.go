@@ -112,6 +112,7 @@ func TestForms(t *testing.T) {
 	wantRedacted(t, map[string]string{
 		"found dop_v1_" + strings.Repeat("0f", 32) + " here":   "found # here",
 		"found " + strings.Repeat("a+/", 14) + "b= here":       "found # here",
+		"found slack+https://chat.example.com/hooks/hush here": "found # here",
 		"POST https://hooks.slack.com/services/T0/B0/hush 404": "POST https://# 404",
 		"GET http://lb/health?k=hush&x=1: status 503":          "GET http://lb/health?#: status 503",
 		"> GET /health?hush HTTP/1.1":                          "> GET /health?# HTTP/1.1",

@@ -82,7 +82,7 @@ func TestAlertsOfTheExample(t *testing.T) {
 	if _, err := notify.NewAlerts([]string{"file:" + path}, hclog.NewNullLogger()); err != nil {
 		t.Error(err)
 	}
-	for _, scheme := range []string{"\nsmtp://", "\nslack://", "\ngeneric+https://"} {
+	for _, scheme := range []string{"\nsmtp://", "\nslack://", "\nslack+https://", "\ngeneric+https://"} {
 		if !bytes.Contains(data, []byte(scheme)) {
 			t.Errorf("no line with %q", scheme)
 		}
@@ -112,7 +112,7 @@ func TestHooksGuide(t *testing.T) {
 			t.Errorf("%v\n%s", err, m[3])
 		}
 	}
-	urls := regexp.MustCompile("`((?:smtps?|slack|generic\\+https?)://[^`]*)`").FindAllStringSubmatch(string(data), -1)
+	urls := regexp.MustCompile("`((?:smtps?|slack|\\w+\\+https?)://[^`]*)`").FindAllStringSubmatch(string(data), -1)
 	for _, m := range urls {
 		if err := notify.CheckURL(m[1]); err != nil {
 			t.Errorf("%s: %v", m[1], err)
