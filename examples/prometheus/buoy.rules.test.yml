@@ -132,12 +132,59 @@ tests:
     input_series:
       - {series: 'buoy_failover_duration_seconds_count{cluster="web",node="lb1"}', values: '0x9 1x39 2x60'}
       - {series: 'buoy_failover_duration_seconds_count{cluster="web",node="lb2"}', values: '0x20 1x90'}
+      - {series: 'buoy_address_held{cluster="web",node="lb1",ip="203.0.113.10"}', values: '1x110'}
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 37m, exp_samples: []}
       - expr: ALERTS{alertstate="firing"}
         eval_time: 40m
         exp_samples:
           - {labels: 'ALERTS{alertname="BuoyFlapping",alertstate="firing",cluster="web",severity="warning"}', value: 1}
+
+  # Three addresses move together in minutes 10, 11 and 12, and the leader changes.
+  - name: fast flapping of several addresses
+    interval: 1m
+    input_series:
+      - series: 'buoy_failover_duration_seconds_count{cluster="web",node="lb1"}'
+        values: '0x10 3x20'
+      - series: 'buoy_failover_duration_seconds_count{cluster="web",node="lb2"}'
+        values: '0x9 3x1 6x20'
+      - {series: 'buoy_address_held{cluster="web",node="lb1",ip="203.0.113.10"}', values: '1x9 stale'}
+      - {series: 'buoy_address_held{cluster="web",node="lb1",ip="203.0.113.11"}', values: '1x9 stale'}
+      - {series: 'buoy_address_held{cluster="web",node="lb1",ip="203.0.113.12"}', values: '1x9 stale'}
+      - {series: 'buoy_address_held{cluster="web",node="lb2",ip="203.0.113.10"}', values: '_x10 1x20'}
+      - {series: 'buoy_address_held{cluster="web",node="lb2",ip="203.0.113.11"}', values: '_x10 1x20'}
+      - {series: 'buoy_address_held{cluster="web",node="lb2",ip="203.0.113.12"}', values: '_x10 1x20'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 11m, exp_samples: []}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="BuoyFlapping",alertstate="firing",cluster="web",severity="warning"}', value: 1}
+
+  # With spread, each failover moves two of six addresses, to two members. The first takes from minute 10 to 11, and
+  # the next scrape of lb2 fails. lb1 restarts in minute 15, and lb3 in minute 25. The others are in minutes 20 and 30.
+  - name: flapping with spread
+    interval: 1m
+    input_series:
+      - series: 'buoy_failover_duration_seconds_count{cluster="web",node="lb1"}'
+        values: '0x12 stale _ 0x4 1x9 2x70'
+      - series: 'buoy_failover_duration_seconds_count{cluster="web",node="lb2"}'
+        values: '0x9 1 stale 1x7 2x80'
+      - series: 'buoy_failover_duration_seconds_count{cluster="web",node="lb3"}'
+        values: '0x10 1x13 0x4 1x70'
+      - {series: 'buoy_address_held{cluster="web",node="lb2",ip="203.0.113.10"}', values: '1x100'}
+      - {series: 'buoy_address_held{cluster="web",node="lb2",ip="203.0.113.11"}', values: '1x100'}
+      - {series: 'buoy_address_held{cluster="web",node="lb2",ip="203.0.113.12"}', values: '1x100'}
+      - {series: 'buoy_address_held{cluster="web",node="lb2",ip="203.0.113.13"}', values: '1x100'}
+      - {series: 'buoy_address_held{cluster="web",node="lb2",ip="203.0.113.14"}', values: '1x100'}
+      - {series: 'buoy_address_held{cluster="web",node="lb2",ip="203.0.113.15"}', values: '1x100'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 29m, exp_samples: []}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 32m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="BuoyFlapping",alertstate="firing",cluster="web",severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 75m, exp_samples: []}
 
   # lb1 claims it back twice, is restarted, begins at 0 again, and does so for the third time in minute 30.
   - name: a second cluster claims the same address

@@ -124,12 +124,25 @@ groups:
             unfit. Bring them back.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-address-does-not-answer
 
-      # With an IPv4 and an IPv6 address each failover counts twice.
+      # The metric counts each address, so the first half divides it by the number of addresses. With spread, a failover
+      # moves only some of them. So the second half counts how often the metric has risen and then rested for two
+      # minutes. last_over_time covers failed scrapes and changes of leader.
       - alert: BuoyFlapping
-        expr: round(sum by (cluster) (increase(buoy_failover_duration_seconds_count[1h]))) >= 3
+        expr: >-
+          round(
+            sum by (cluster) (increase(buoy_failover_duration_seconds_count[1h]))
+            / count by (cluster) (group by (cluster, ip) (last_over_time(buoy_address_held[1h])))
+          ) >= 3
+          or resets(
+            max by (cluster) (
+              last_over_time(buoy_failover_duration_seconds_count[10m])
+              > bool last_over_time(buoy_failover_duration_seconds_count[10m] offset 2m)
+            )[1h:1m]
+          ) >= 3
         labels: {severity: warning}
         annotations:
-          summary: "The floating IPs of cluster {{ $labels.cluster }} have failed over {{ $value }} times in an hour"
+          summary: >-
+            The floating IPs of cluster {{ $labels.cluster }} have failed over at least {{ $value }} times in an hour
           description: Each move cuts some connections. "buoy history" says why. Drain the member that keeps failing until it is repaired.
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/moves.md#damping
 
