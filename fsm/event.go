@@ -91,6 +91,13 @@ type Event struct {
 	// Code is the cause of an EventMoved, a key of Moves; Stages is how long the move took.
 	Code   Code
 	Stages Stages
+	// Outage is for how long clients had been affected when an EventMoved ended. It is 0 if they are not known to have
+	// been.
+	Outage time.Duration
+	// IsRepeatedTrial says of an EventMoved that its cause has already followed the address at an earlier move.
+	IsRepeatedTrial bool
+	// MayBeOlder says that a problem may have begun long before At, because this node could not see it until then.
+	MayBeOlder bool
 	// Finding is the code of the finding in an EventFinding.
 	Finding string
 	// Address is the floating IP of an EventFinding, if that finding has an alert for each address.

@@ -30,7 +30,7 @@ func (c *Changes) notifyRole(status *diagnosis.Facts, own view.Member, ip netip.
 	state, reason := c.vrrpState(status, own, was)
 	c.states[ip] = state
 	if emit && state != was {
-		c.emitEvent(status, fsm.Event{Kind: fsm.EventRole, IP: ip, Was: was, Reason: reason})
+		c.emitEvent(status, fsm.Event{Kind: fsm.EventRole, IP: ip, Was: was, Reason: reason, MayBeOlder: was == ""})
 	}
 }
 

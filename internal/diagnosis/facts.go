@@ -24,6 +24,8 @@ type Facts struct {
 	LeaderID, LeaderAddress string
 	// History has the past moves of the addresses, oldest first.
 	History []fsm.Transition
+	// Doubts say which symptoms have followed the addresses from holder to holder.
+	Doubts []fsm.Doubt
 	// Reason is why the first address is where it is; zero except at the leader.
 	Reason fsm.Reason
 	// MaxPerInstance is how many addresses of one family a machine can have; 0 means any number.
@@ -171,7 +173,7 @@ func (s *Facts) AddBridge(m *view.Member, bridge *fsm.Bridge) {
 	}
 	m.UsesBridge = bridge.HasWorked
 	s.EditMember(m.ID).relayFaults = bridge.Faults
-	if bridge.Serving {
+	if bridge.Serving && s.OfMember(m.ID).Report.Bridged { // The report comes at once, and bridge with the next probe.
 		m.Bridge = &view.Bridge{Target: bridge.Target, Connections: bridge.Connections}
 	}
 }

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -33,6 +34,39 @@ func (s *Facts) LastMove() *fsm.Transition {
 		return nil
 	}
 	return &s.History[len(s.History)-1]
+}
+
+// MeasureOutage returns for how long clients had been affected when move ended, which has just happened. It returns 0
+// if they are not known to have been: the move was planned, the bridge has served them, or only an operator's own check
+// has failed.
+func (s *Facts) MeasureOutage(move fsm.Transition) time.Duration {
+	former, _ := s.Member(move.From)
+	report := s.OfMember(move.From).Report
+	isOwnCheck := report.Service != nil && report.WorstCheck().Cause == ""
+	switch {
+	case !fsm.Moves[move.Code]:
+		return 0
+	case move.Code == fsm.MoveUnreachable, move.Code == fsm.MoveStopped && s.OnOwnNetwork():
+		return move.Stages.Total() - move.Stages.Bridge
+	case move.Stages.Bridge > 0, report.Bridged, move.Code == fsm.MoveStopped:
+		return 0
+	case move.Failure.Symptom != "", former.ClientsFail && !isOwnCheck:
+		return move.Stages.Total()
+	}
+	return 0
+}
+
+// IsRepeatedTrial reports whether move, which has just happened, is due to failing backends or probes that an earlier
+// move has not repaired. A hang does not count: it is remembered for hours, and a move ends it at least for a while.
+func (s *Facts) IsRepeatedTrial(move fsm.Transition) bool {
+	symptom := move.Failure.Symptom
+	if symptom != fsm.SymptomBackends && symptom != fsm.SymptomSilence {
+		return false
+	}
+	return slices.ContainsFunc(s.Doubts, func(doubt fsm.Doubt) bool {
+		isAboutEarlierMove := doubt.Followed > 1 || !doubt.Move.Equal(move.At)
+		return doubt.IP == move.IP && doubt.Failure.Symptom == symptom && doubt.Followed > 0 && isAboutEarlierMove
+	})
 }
 
 // newTransition returns t as people and scripts see it.

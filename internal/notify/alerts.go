@@ -2,7 +2,6 @@ package notify
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -18,23 +17,33 @@ type Alerts struct {
 	log       hclog.Logger
 	startedAt time.Time
 
-	// wake tells Run that queue has changed. It has room for one value.
-	wake         chan struct{}
+	// The main loop calls Notify and Warnings, and must not wait for mu. So they take only briefMu, which is held for
+	// a few assignments.
+	briefMu sync.Mutex
+	inbox   []timedEvent // the events that queue has yet to get
+	verdict lastVerdict
+	// wake tells Run that inbox has grown. It has room for one value.
+	wake chan struct{}
+
 	mu           sync.Mutex
 	queue        *alertQueue
 	outage       outageWatch
-	verdict      lastVerdict
 	saidServedAt time.Time      // when this node last sent an end of another kind that says that clients are served
-	destinations []*destination // only Run changes them
+	destinations []*destination // only Run changes them, with both locks
 	// Run sets these. relay takes the alerts while there are no destinations.
-	node      string
-	relay     *destination
-	addresses int // the number of floating IPs
+	node  string
+	relay *destination
 
 	recent recentFacts
 
 	// replacements passes the new destinations from Replace to Run. It has room for one value.
 	replacements chan []*destination
+}
+
+// timedEvent is an event, and when Notify has got it.
+type timedEvent struct {
+	fsm.Event
+	notifiedAt time.Time
 }
 
 // NewAlerts returns the Alerts for the entries of the configuration. An entry is an alert URL, or file:PATH for a file with
@@ -79,20 +88,32 @@ func (a *Alerts) Replace(next *Alerts) {
 // SetLastStop tells by when the previous daemon on this machine had stopped. Call it before the first Notify.
 func (a *Alerts) SetLastStop(by time.Time) { a.queue.start.stoppedBy = by }
 
-// Notify queues e, which is sent if it is worth an alert. It never blocks.
+// Notify queues e, which is sent if it is worth an alert. It never waits while an alert is composed or sent.
 func (a *Alerts) Notify(e fsm.Event) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.recent.recordEvent(e, time.Now())
-	a.queue.recordEvent(e, time.Now())
+	now := time.Now()
+	a.recent.recordEvent(e, now)
+	a.briefMu.Lock()
+	defer a.briefMu.Unlock()
+	a.inbox = append(a.inbox, timedEvent{e, now})
 	wakeup.Send(a.wake)
+}
+
+// readInbox passes the new events to the queue. The caller has the lock.
+func (a *Alerts) readInbox() {
+	a.briefMu.Lock()
+	events := a.inbox
+	a.inbox = nil
+	a.briefMu.Unlock()
+	for _, e := range events {
+		a.queue.recordEvent(e.Event, e.notifiedAt)
+	}
 }
 
 // Run sends alerts in the name of id until ctx ends. Then it logs the alerts that are not sent. An alert may be due minutes after its
 // event, so it takes the present from cluster.
 func (a *Alerts) Run(ctx context.Context, id Identity, cluster Cluster) {
 	toMembers := newDestination(urlTarget{target: relay{cluster}}, a.log)
-	a.withLock(func() { a.node, a.relay, a.addresses = id.Node, toMembers, len(id.FloatingIPs) })
+	a.withLock(func() { a.node, a.relay, a.queue.moves.isSpread = id.Node, toMembers, id.IsSpread })
 	for _, d := range append(slices.Clone(a.destinations), a.relay) {
 		d.start(ctx, &a.recent)
 	}
@@ -120,7 +141,7 @@ func (a *Alerts) followEvents(ctx context.Context, id Identity, cluster Cluster)
 			a.replaceDestinations(ctx, next)
 		}
 		if next, ok := a.nextDueAt(); ok && !next.After(time.Now()) {
-			if !a.hasDestinations() && !hasOtherSender(cluster.View()) {
+			if len(a.listDestinations()) == 0 && !hasOtherSender(cluster.View()) {
 				a.withLock(a.queue.forgetPastEvents) // Only a problem that lasts matters when a member gets a target.
 				timer = time.After(settleTime)
 				continue
@@ -142,13 +163,15 @@ func (a *Alerts) withLock(do func()) {
 func (a *Alerts) nextDueAt() (time.Time, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.readInbox()
 	return a.queue.nextDueAt()
 }
 
-func (a *Alerts) hasDestinations() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return len(a.destinations) > 0
+// listDestinations returns the present destinations. It does not wait for mu.
+func (a *Alerts) listDestinations() []*destination {
+	a.briefMu.Lock()
+	defer a.briefMu.Unlock()
+	return a.destinations
 }
 
 // listOutlets returns the destinations that get this node's alerts. The caller has the lock.
@@ -162,13 +185,22 @@ func (a *Alerts) listOutlets() []*destination {
 // sendDueAlerts sends the alerts about events that are due.
 func (a *Alerts) sendDueAlerts(ctx context.Context, id Identity, cluster Cluster) {
 	now := time.Now() // Fetching the status may take a second. An event in that time waits for the next status.
-	status := cluster.Status(ctx)
+	status := newLook(cluster.Status(ctx))
+	var mustAsk bool
+	a.withLock(func() { mustAsk = a.queue.needsOthersAlerts(now) })
+	if mustAsk {
+		for _, answer := range askMembers(ctx, cluster, status.Diagnosis) {
+			for _, told := range setBeginnings(answer.ToldOtherwise, time.Now()) {
+				status.toldByOthers[told.Address] = told
+			}
+		}
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.readInbox()
 	for _, alert := range a.queue.takeDueAlerts(now, status) {
 		if alert.over && isAboutClients(alert.event.Kind) {
-			ip, _ := netip.ParseAddr(alert.event.Subject) // The subject of these kinds is always valid.
-			whole := a.outage.history.findOutage(ip, alert.since, alert.until)
+			whole := a.outage.history.findOutage(alert.addresses[0], alert.since, alert.until)
 			alert.outageSince, alert.until = whole.began, whole.ended
 			if len(alert.problems) == 0 {
 				a.saidServedAt = time.Now()
@@ -178,13 +210,13 @@ func (a *Alerts) sendDueAlerts(ctx context.Context, id Identity, cluster Cluster
 	}
 }
 
-// enqueueAlert passes an alert to each destination. The caller has the lock, so that no Answer takes the alert for one
+// enqueueAlert passes an alert to each destination that wants it. The caller has the lock, so that no Answer takes the alert for one
 // that has arrived.
 func (a *Alerts) enqueueAlert(id Identity, due alert) {
 	m := id.newMessage(due)
 	a.log.Debug("alert", "kind", m.Kind, "over", m.Over, "title", m.Title, "reason", m.Reason)
 	for _, d := range a.listOutlets() {
-		d.enqueueMessage(m, a.addresses)
+		d.enqueueMessage(m)
 	}
 }
 
@@ -196,6 +228,7 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 		isSame := func(old *destination) bool { return old.isSameAs(d.urlTarget) }
 		if k := slices.IndexFunc(removed, isSame); k >= 0 {
 			next[i] = removed[k]
+			a.withLock(func() { next[i].least = d.least })
 			removed = slices.Delete(removed, k, k+1)
 		} else {
 			for _, old := range a.destinations {
@@ -220,8 +253,8 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 				old.log.Warn("its target was removed: an alert was not sent", "title", m.Title)
 			}
 			for _, d := range receivers {
-				if !slices.Contains(d.waiting, m) { // The same alert may have waited for several removed destinations.
-					d.enqueueMessage(m, a.addresses)
+				if !slices.ContainsFunc(d.waiting, m.isSame) { // The same alert may have waited for several removed destinations.
+					d.enqueueMessage(m)
 				}
 			}
 		}
@@ -234,6 +267,8 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 		a.relay = newDestination(a.relay.urlTarget, a.log)
 		a.relay.start(ctx, &a.recent)
 	}
+	a.briefMu.Lock()
+	defer a.briefMu.Unlock()
 	a.destinations = next
 }
 

@@ -13,13 +13,14 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/clock"
+	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
 const (
 	// sendTimeout bounds one call of a webhook, and the connection to a mail server.
 	sendTimeout = 10 * time.Second
-	// maxAlerts is how many alerts may wait for one destination that does not answer, with one address.
+	// maxAlerts is how many alerts may wait for one destination that does not answer.
 	maxAlerts = 32
 	// refusalDelay is the time from a permanent refusal to the next attempt. fail2ban bans a machine after a few
 	// refusals, and no recipient would get mail then.
@@ -49,9 +50,6 @@ type destination struct {
 	waiting []message // messages of the same kind, code and subject keep their order
 	// refusedUntil is when the wait after a permanent refusal ends. Only a test is sent earlier.
 	refusedUntil time.Time
-	// isMoveNext lets one message about a move go ahead of another that the target keeps refusing. Only sendQueued
-	// uses it.
-	isMoveNext bool
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -75,61 +73,51 @@ func (d *destination) stop() []message {
 	return slices.Clone(d.waiting)
 }
 
-// enqueueMessage queues m, for a cluster with this many addresses. It never blocks: if too many messages wait, it drops
-// the oldest of the kind that has the most. A move has an alert for each address, so there is room for these, and they
-// must not push out the alert about its cause.
-func (d *destination) enqueueMessage(m message, addresses int) {
+// wants reports whether m is severe enough for d. The caller has the lock of the Alerts.
+func (d *destination) wants(m message) bool { return m.isForAll || !m.Severity.IsBelow(d.least) }
+
+// enqueueMessage queues m, if d wants it. It never blocks: if too many messages wait, it drops the oldest of the least
+// severe ones. The caller has the lock of the Alerts.
+func (d *destination) enqueueMessage(m message) {
+	if !d.wants(m) {
+		return
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.waiting) >= maxAlerts+max(addresses-1, 0) {
-		counts := map[string]int{}
-		for _, each := range d.waiting {
-			counts[each.Kind]++
-		}
-		oldest := slices.MinFunc(d.waiting, func(a, b message) int {
-			return cmp.Or(counts[b.Kind]-counts[a.Kind], a.At.Compare(b.At))
-		})
-		d.log.Error("too many alerts are waiting: the oldest is dropped", "title", oldest.Title)
-		i := slices.Index(d.waiting, oldest)
-		d.waiting = slices.Delete(d.waiting, i, i+1)
-	}
 	d.waiting = append(d.waiting, m)
+	if len(d.waiting) > maxAlerts {
+		rank := func(each message) int { return slices.Index(view.Severities, each.Severity) }
+		dropped := slices.MinFunc(d.waiting, func(a, b message) int { return cmp.Or(rank(a)-rank(b), a.At.Compare(b.At)) })
+		d.log.Error("too many alerts are waiting: the oldest is dropped", "title", dropped.Title)
+		d.waiting = slices.DeleteFunc(d.waiting, dropped.isSame)
+	}
 	wakeup.Send(d.wake)
 }
 
 // peekMessage returns the next message to send, and leaves it in the queue. ok is false if the queue is empty.
 func (d *destination) peekMessage() (m message, ok bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if len(d.waiting) == 0 {
-		return m, false
-	}
-	// The moves of many addresses must not hold up the news of a fault, unless the target keeps refusing that.
-	if len(d.waiting) > maxAlerts && !d.isMoveNext {
-		isNoMove := func(each message) bool { return each.Kind != string(fsm.EventMoved) }
-		return d.waiting[max(slices.IndexFunc(d.waiting, isNoMove), 0)], true
-	}
-	return d.waiting[0], true
+	return d.findWaiting(func(message) bool { return true })
 }
 
 // removeMessage removes m from the queue.
 func (d *destination) removeMessage(m message) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if i := slices.Index(d.waiting, m); i >= 0 { // enqueueMessage may have dropped m.
+	if i := slices.IndexFunc(d.waiting, m.isSame); i >= 0 { // enqueueMessage may have dropped m.
 		d.waiting = slices.Delete(d.waiting, i, i+1)
 	}
 }
 
-// postponeMessage moves m, and all messages of its kind, code and subject, to the end of the queue. The target may refuse only m,
-// which must not hold up the other messages.
+// postponeMessage moves m, and all messages that must keep their order with it, to the end of the queue. The target may
+// refuse only m, which must not hold up the other messages.
 func (d *destination) postponeMessage(m message) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var others, related []message
 	for _, w := range d.waiting {
-		isSameCode := w.Code == m.Code || m.Kind == string(fsm.EventRole) // All those are about one state.
-		if w.Kind == m.Kind && isSameCode && w.Subject == m.Subject {
+		isSameSubject := w.Subject == m.Subject || len(w.Addresses)+len(m.Addresses) > 2 || m.Code == codeOutage
+		isRole := m.Kind == string(fsm.EventRole) // All those are about one state.
+		if w.Kind == m.Kind && (isRole || (w.Code == m.Code && isSameSubject)) {
 			related = append(related, w)
 		} else {
 			others = append(others, w)
@@ -158,14 +146,12 @@ func (d *destination) sendQueued(ctx context.Context) {
 			d.log.Info("alert sent", "title", m.Title, "attempt", failures)
 			d.removeMessage(m)
 			failures = 0
-			d.isMoveNext = false
 		case ctx.Err() == nil:
 			d.log.Warn("cannot send an alert", "title", m.Title, "attempt", failures, "error", err)
 			if isPermanentRefusal(err) { // The refusal is not about m, and has a delay of its own.
 				failures = 0
 				continue
 			}
-			d.isMoveNext = failures > 1 && m.Kind != string(fsm.EventMoved) // One failure may be due to a rate limit.
 			d.postponeMessage(m)
 			failures = d.waitBeforeRetry(ctx, failures)
 		}

@@ -13,6 +13,8 @@ type Identity struct {
 	// Instance is this node's name at the provider; it is empty on a witness.
 	Instance    string
 	FloatingIPs []netip.Addr
+	// IsSpread says that the FloatingIPs need not have the same holder.
+	IsSpread bool
 }
 
 // formatIPs returns the address only if it is valid, and otherwise all floating IPs, separated by spaces.

@@ -8,8 +8,10 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
+// This file passes an open alert from one leader to the next.
+
 // lapse is what a node knows about a problem that it has sent as the leader, after it has stopped leading. No event will end that
-// problem, and the next leader ends only what it has sent itself. So the node looks at the leader's status now and then.
+// problem, and the next leader ends only what it has sent itself, or adopted. So the node looks at the leader's status now and then.
 type lapse struct {
 	checkAt time.Time
 	// seen is what each look has shown since seenSince.
@@ -30,10 +32,16 @@ var timesToFind = map[fsm.EventKind]time.Duration{
 	fsm.EventClientsCutOff:  time.Minute, // Each move starts the probes of the address again.
 }
 
+// adoptionTime is how long a new leader may take to adopt an alert after it has found the problem.
+const adoptionTime = settleTime + 2*askTimeout
+
 // followLapsedProblem ends the problem of s if the leader no longer has it, and forgets it once another leader has sent it.
-func (s *alertState) followLapsedProblem(now time.Time, status view.Diagnosis) {
+func (s *alertState) followLapsedProblem(now time.Time, status *look) {
 	l, seen := s.lapse, viewProblem(s.event, status)
 	l.checkAt = now.Add(settleTime)
+	if seen.isSentByOther && isAboutClients(s.event.Kind) {
+		l.checkAt = now.Add(adoptionTime)
+	}
 	if seen != l.seen { // A new leader takes a moment to find a problem, so one look is not enough.
 		l.seen, l.seenSince = seen, now
 		return
@@ -42,28 +50,82 @@ func (s *alertState) followLapsedProblem(now time.Time, status view.Diagnosis) {
 	case seen.isOver && now.Sub(l.seenSince) >= timesToFind[s.event.Kind]:
 		s.lapse, s.active, s.changedAt, s.endDueAt = nil, false, l.seenSince, now
 		s.event.At, s.event.Term, s.event.Leader = l.seenSince, status.Raft.Term, status.Raft.Leader
+		s.holder = status.findAddress(s.address()).Holder
 	case seen.isSentByOther && (!s.isLastingFinding() || now.Sub(l.seenSince) >= findingTime):
-		s.lapse, s.active, s.notified, s.changedAt = nil, false, false, now
+		s.lapse, s.active, s.changedAt = nil, false, now
+		s.closeAlert()
 	}
 }
 
 // viewProblem returns what status says about the problem of e.
-func viewProblem(e fsm.Event, status view.Diagnosis) problemView {
+func viewProblem(e fsm.Event, status *look) problemView {
 	if !status.IsLeadersView() {
 		return problemView{}
 	}
-	cause, exists := status.FindAlertCause(e)
+	cause, exists := status.causes().Find(e)
 	if e.Kind == fsm.EventNoneEligible {
 		exists = !slices.ContainsFunc(status.Members, func(m view.Member) bool { return m.Eligible })
 	}
 	isSent := exists
 	if e.Kind == fsm.EventFinding {
-		isSent = exists && slices.ContainsFunc(status.ListProblemsToAlert(), cause.IsSame)
+		isSent = exists && status.alertable()[cause.Key()]
 	}
 	leader, _ := status.Member(status.Raft.Leader)
 	return problemView{
 		term:          status.Raft.Term,
 		isOver:        !exists && !status.MayHideProblem(e),
 		isSentByOther: isSent && leader.ID != status.Self && !leader.LacksAlerts,
+	}
+}
+
+// mayHaveFollowedAddress reports whether the end of s is due, although its clients may still fail. A trial ends the
+// problem for the leader, and takes the leadership with it. The new holder needs a while to see errors.
+func (s *alertState) mayHaveFollowedAddress(status *look) bool {
+	if s.active || s.open == nil || !isAboutClients(s.event.Kind) || !status.IsLeadersView() {
+		return false
+	}
+	_, exists := status.causes().Find(s.event)
+	hasMoved := status.findAddress(s.address()).Holder != s.holder
+	return exists || (hasMoved && s.event.Kind == fsm.EventClientsGetErrors)
+}
+
+// followMovedProblem treats the problem of s, for which mayHaveFollowedAddress holds, as one that has lapsed.
+func (s *alertState) followMovedProblem(now time.Time, status *look) {
+	s.active, s.lapse = true, &lapse{}
+	s.followLapsedProblem(now, status)
+	if s.lapse.seen.isOver {
+		s.lapse.seenSince = s.changedAt
+	}
+}
+
+// needsOthersAlerts reports whether an alert is due at now that a former leader may have sent already.
+func (q *alertQueue) needsOthersAlerts(now time.Time) bool {
+	for key, x := range q.states {
+		if at, pending := x.dueAt(); pending && !at.After(now) && x.active && x.open == nil && isAboutClients(key.kind) {
+			return true
+		}
+	}
+	return false
+}
+
+// isToldByOther reports whether another member has an open alert about the problem of x.
+func isToldByOther(x *alertState, status *look) bool {
+	told, isOpen := status.toldByOthers[x.address()]
+	return isOpen && isAboutClients(x.event.Kind) &&
+		slices.ContainsFunc(listProblemsBehind(x.event, status), func(p view.OutageProblem) bool { return p.Code == told.Code })
+}
+
+// adoptAlert takes over the alert that a former leader has sent about states of group. This node then sends only its
+// end. If that alert has only doubted, a certainty is still news.
+func adoptAlert(group []*alertState, now time.Time, status *look) {
+	group = slices.DeleteFunc(slices.Clone(group), func(x *alertState) bool {
+		return !x.active || x.open != nil || !isToldByOther(x, status)
+	})
+	for _, x := range group {
+		x.since, x.mayBeOlder, x.times = status.toldByOthers[x.address()].since, false, 0
+	}
+	markTold(group, newCommonAlert(group, status), now, status)
+	for _, x := range group {
+		x.problems = []view.OutageProblem{{OutageCause: status.toldByOthers[x.address()].OutageCause}}
 	}
 }

@@ -16,15 +16,18 @@ type lastVerdict struct {
 	lookedAt   time.Time
 }
 
-// recordLook records the verdict in status.
-func (v *lastVerdict) recordLook(now time.Time, status view.Diagnosis) {
-	v.saysServed, v.lookedAt = status.AreClientsServed(v.saysServed), now
+// recordVerdict records the verdict in status. Only one goroutine may call it.
+func (a *Alerts) recordVerdict(now time.Time, status view.Diagnosis) {
+	next := lastVerdict{saysServed: status.AreClientsServed(a.verdict.saysServed), lookedAt: now}
+	a.briefMu.Lock()
+	defer a.briefMu.Unlock()
+	a.verdict = next
 }
 
 // AreClientsServed reports whether the last look at the verdict has shown that clients are served, or seem to be.
 // It asks nobody. It reports false before the first look, which Run takes after a second.
 func (a *Alerts) AreClientsServed() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.briefMu.Lock()
+	defer a.briefMu.Unlock()
 	return a.verdict.saysServed && time.Since(a.verdict.lookedAt) < verdictLifetime
 }

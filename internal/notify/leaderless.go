@@ -28,7 +28,7 @@ func asRoleEvent(e fsm.Event) fsm.Event {
 // hasOpenFault reports whether this node is in FAULT for a reason of its own, and has sent that.
 func (q *alertQueue) hasOpenFault() bool {
 	x := q.states[alertKey{kind: fsm.EventRole}]
-	return x != nil && x.active && x.notified
+	return x != nil && x.active && x.open != nil
 }
 
 // endLeaderlessOutage makes the end of the outage due, because this node has taken the address at now. If the next outage follows
@@ -71,12 +71,12 @@ func (d *daemonStart) recordEvent(e fsm.Event, now time.Time) (downSince time.Ti
 func (id Identity) describeLeaderless(a alert) string {
 	switch a.loss.Kind {
 	case view.LossCertain:
-		return "no machine has " + a.loss.Addresses
+		return "no machine has " + view.NameAddresses(a.loss.Addresses, "or")
 	case view.LossGivenUp:
-		return id.Node + " has given up " + a.loss.Addresses
+		return id.Node + " has given up " + view.NameAddresses(a.loss.Addresses, "and")
 	case view.LossPossible:
 		return fmt.Sprintf("clients may not be served: %s is in FAULT, and cannot tell whether a machine has %s",
-			id.Node, a.loss.Addresses)
+			id.Node, view.NameAddresses(a.loss.Addresses, "or"))
 	default:
 		return id.Node + " is in FAULT"
 	}
@@ -88,7 +88,8 @@ func (id Identity) describeLeaderlessEnd(a alert) string {
 	if a.mayBeOlder {
 		length = "at least " + length
 	}
-	holder, addresses := a.status.NameConfirmedHolder()
+	holder, held := a.status.FindConfirmedHolder()
+	addresses := view.NameAddresses(held, "and")
 	own, _ := a.status.Own()
 	switch {
 	case a.status.Raft.Leader == "" && len(own.Manual) > 0:

@@ -169,7 +169,7 @@ func TestTheEndOfAnOutageDoesNotEndAnOpenFault(t *testing.T) {
 	q.at(0, role(fsm.VRRPFault))
 	q.loseMajority(time.Minute, "lb2", silenceOthers)
 	q.at(2*time.Minute, leaderless("lb2", fsm.PhaseOver, fsm.VRRPFault))
-	due := q.queue.takeDueAlerts(q.now.Add(settleTime), q.status.Diagnosis)
+	due := q.queue.takeDueAlerts(q.now.Add(settleTime), newLook(q.status.Diagnosis))
 	if len(due) != 1 {
 		t.Fatalf("%d alerts", len(due))
 	}

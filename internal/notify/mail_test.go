@@ -28,6 +28,7 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 const (
@@ -184,6 +185,7 @@ var testMessage = testIdentity.newMessage(alert{
 		Kind: fsm.EventMoved, Subject: "203.0.113.10", From: "lb2", Reason: "lb2 ist tot – “Ausfall”", State: fsm.VRRPMaster,
 		Term: 7, Leader: "lb1", At: time.Date(2026, 11, 26, 12, 0, 0, 0, time.UTC),
 	},
+	severity: view.SeverityWarning, addresses: testIdentity.FloatingIPs[:1],
 	times: 1, since: time.Date(2026, 11, 26, 12, 0, 0, 0, time.UTC),
 })
 
@@ -208,7 +210,7 @@ func TestMailByTLSWithAPassword(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s := read.Header.Get("Subject"); s != "buoy web: lb1 has taken 203.0.113.10 from lb2" {
+		if s := read.Header.Get("Subject"); s != "buoy web: warning: lb1 has taken 203.0.113.10 from lb2" {
 			t.Errorf("subject %q", s)
 		}
 		if to, err := read.Header.AddressList("To"); err != nil || len(to) != 2 || len(read.Header["To"]) != 1 || read.Header.Get("Bcc") != "" {

@@ -80,6 +80,23 @@ func (h *outageHistory) findOutage(ip netip.Addr, since, until time.Time) outage
 	return outageSpan{began: earlier(since, span.began), ended: earlier(until, span.ended)}
 }
 
+// findBeginning returns when the outage with these causes began. It may have begun with another cause, as when an
+// operator's command has changed that. A doubt that may have stood for days counts only if there is no other cause.
+func (h *outageHistory) findBeginning(causes []toldCause) time.Time {
+	if others := slices.DeleteFunc(slices.Clone(causes), func(t toldCause) bool { return t.MayStand }); len(others) > 0 {
+		causes = others
+	}
+	began := causes[0].since
+	for _, t := range causes {
+		began = earlier(began, t.since)
+		span, isKnown := h.outages[t.Address]
+		if isKnown && !t.MayStand && (span.ended.IsZero() || span.ended.After(t.since)) {
+			began = earlier(began, span.began)
+		}
+	}
+	return began
+}
+
 // recordBeginning records that an alert is due for a cause that has begun at since.
 func (h *outageHistory) recordBeginning(since time.Time, cause view.OutageCause) {
 	h.beginnings = slices.DeleteFunc(h.beginnings, func(b beginning) bool {

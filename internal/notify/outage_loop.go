@@ -51,9 +51,9 @@ func (a *Alerts) watchOutages(ctx context.Context, id Identity, cluster Cluster)
 
 // recordLook records the verdict in status, and reports whether an alert is due unless another member has sent it.
 func (a *Alerts) recordLook(now time.Time, status view.Diagnosis) (mayBeDue bool) {
+	a.recordVerdict(now, status)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.verdict.recordLook(now, status)
 	if len(a.destinations) == 0 { // The members that have targets send the alert.
 		a.outage = outageWatch{}
 		return false

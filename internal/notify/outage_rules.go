@@ -35,6 +35,8 @@ type toldCause struct {
 	// Sender is empty if that was the alert about an outage, which any member may end. Other kinds of alerts say the
 	// same, such as fsm.EventClientsGetErrors. For those, it is the name of the member that will send the end.
 	Sender string `json:"sender,omitempty"`
+	// Subject is that of the alert, which its end repeats.
+	Subject string `json:"subject,omitempty"`
 	// IsFlapping says that the cause has come and gone so often that its end must last flappingCalmTime.
 	IsFlapping bool `json:"flapping,omitempty"`
 	// Age and AlertAge stand for since and sentAt in an Answer, because the members' clocks may differ.

@@ -18,34 +18,39 @@ func isAboutClients(kind fsm.EventKind) bool {
 
 // describeOutage returns the verdict and its cause, or how long the outage has lasted, in one clause.
 func describeOutage(a alert) string {
+	var what string
 	switch {
 	case !a.over:
-		return describeProblem(a.problems[0])
+		what = describeProblem(a.problems[0])
 	case len(a.problems) > 0:
-		return fmt.Sprintf("one fault has ended after %v, but %s", a.length(), describeProblem(a.problems[0]))
+		what = fmt.Sprintf("one fault has ended after %v, but %s", a.length(), describeProblem(a.problems[0]))
+		a.addresses = newLook(a.status).listAddressesOf(a.problems)
 	case a.wasFlapping:
-		return fmt.Sprintf("clients are served again, after %v of repeated outages", a.length())
+		what = fmt.Sprintf("clients are served again, after %v of repeated outages", a.length())
 	case a.wasCertain:
-		return fmt.Sprintf("clients are served again, after %v", a.length())
+		what = fmt.Sprintf("clients are served again, after %v", a.length())
+	default:
+		what = fmt.Sprintf("clients are served, after %v of doubt", a.length())
 	}
-	return fmt.Sprintf("clients are served, after %v of doubt", a.length())
+	return a.appendAddresses(what)
 }
 
 // describeClientsAlert is describeEvent for an alert for whose kind isAboutClients holds.
 func describeClientsAlert(a alert) string {
-	address, titles := a.event.Subject, view.MeaningOfAlert(a.event.Kind).Alert
+	addresses := view.NameAddresses(a.addresses, "and")
+	title := view.MeaningOfAlert(a.event.Kind).Alert.FormatTitle(a.over, addresses, len(a.addresses))
 	switch {
 	case a.over && len(a.problems) > 0:
 		// The new cause may only hide the old one, and the alert about an outage says what it means for the clients.
 		cause := describeCause(a.problems[0].Finding)
-		return fmt.Sprintf("the problem of %s has changed after %v: %s", address, a.length(), cause)
+		return fmt.Sprintf("the problem of %s has changed after %v: %s", addresses, a.length(), cause)
 	case a.over:
 		a.since = cmp.Or(a.outageSince, a.since)
-		return fmt.Sprintf(titles.Over+", after %v", address, a.length())
+		return fmt.Sprintf("%s, after %v", title, a.length())
 	case len(a.problems) > 0 && !a.problems[0].IsCertain:
-		return fmt.Sprintf("clients may not be served at %s: %s", address, describeCause(a.problems[0].Finding))
+		return fmt.Sprintf("clients may not be served at %s: %s", addresses, describeCause(a.problems[0].Finding))
 	}
-	return fmt.Sprintf(titles.Began, address)
+	return title
 }
 
 // describeProblem returns what problem means for the clients, and its cause.

@@ -153,12 +153,13 @@ func (w *outageWatch) takeAlert(
 	event := fsm.Event{
 		Kind: outageKey.kind, Finding: codeOutage, At: now, Term: status.Raft.Term, Leader: status.Raft.Leader,
 	}
-	due = alert{event: event, times: 1, status: status}
+	due = alert{event: event, severity: view.SeverityCritical, times: 1, status: status}
 	switch choice.step {
 	case stepBegin:
-		due.since, due.problems = choice.since, w.listUntoldProblems(status)
-		due.event.Reason = due.problems[0].Finding.Fact()
-		w.addToldCauses(due.problems, choice.since, now)
+		due.problems = w.listUntoldProblems(status)
+		due.addresses, due.event.Reason = newLook(status).listAddressesOf(due.problems), due.problems[0].Finding.Fact()
+		told := w.addToldCauses(due.problems, toldCause{Subject: due.nameSubject(), since: choice.since, sentAt: now})
+		due.since = earlier(choice.since, w.history.findBeginning(told))
 		return due, true
 	case stepEnd:
 		w.told = slices.DeleteFunc(w.told, func(t toldCause) bool { return slices.Contains(choice.ended, t) })
@@ -166,7 +167,12 @@ func (w *outageWatch) takeAlert(
 		if len(ended) == 0 {
 			return alert{}, false
 		}
-		due.over, due.since, due.until = true, findBeginning(ended), choice.since
+		due.over, due.since, due.until = true, w.history.findBeginning(ended), choice.since
+		due.event.Subject = slices.MinFunc(ended, func(a, b toldCause) int { return a.sentAt.Compare(b.sentAt) }).Subject
+		for _, t := range ended {
+			due.addresses = append(due.addresses, t.Address)
+		}
+		due.addresses = newLook(status).sortAddresses(due.addresses)
 		due.wasCertain = slices.ContainsFunc(ended, func(t toldCause) bool { return t.IsCertain })
 		due.wasFlapping = slices.ContainsFunc(ended, func(t toldCause) bool { return t.IsFlapping })
 		due.isPartialEnd = slices.ContainsFunc(w.told, func(t toldCause) bool { return t.Sender == "" })
@@ -177,11 +183,11 @@ func (w *outageWatch) takeAlert(
 	}
 }
 
-// addToldCauses records that people are told at now of these problems, which began at since. For their clients, that
+// addToldCauses records that alert tells people of these problems, and returns their causes. For their clients, that
 // replaces the causes that people may take for ended.
-func (w *outageWatch) addToldCauses(problems []view.OutageProblem, since, now time.Time) {
-	isFlapping := w.history.isFlapping(problems[0].OutageCause)
-	added := newToldCauses(problems, toldCause{IsFlapping: isFlapping, since: since, sentAt: now})
+func (w *outageWatch) addToldCauses(problems []view.OutageProblem, alert toldCause) (added []toldCause) {
+	alert.IsFlapping = w.history.isFlapping(problems[0].OutageCause)
+	added = newToldCauses(problems, alert)
 	for i, told := range added {
 		goesOn := func(old toldCause) bool {
 			hasCalmed := w.history.outages[old.Address].longCalmAt.After(old.sentAt)
@@ -196,13 +202,5 @@ func (w *outageWatch) addToldCauses(problems []view.OutageProblem, since, now ti
 		return w.mayPassForEnded(old) && slices.ContainsFunc(added, replaces)
 	})
 	w.told = append(w.told, added...)
-}
-
-// findBeginning returns when the outage with these causes began. A doubt that may have stood for days counts only if
-// there is no other cause.
-func findBeginning(causes []toldCause) time.Time {
-	if others := slices.DeleteFunc(slices.Clone(causes), func(t toldCause) bool { return t.MayStand }); len(others) > 0 {
-		causes = others
-	}
-	return slices.MinFunc(causes, func(a, b toldCause) int { return a.since.Compare(b.since) }).since
+	return added
 }

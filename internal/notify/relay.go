@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -85,22 +86,44 @@ func (a *Alerts) sendForMember(relayed relayedMessage) error {
 	m.Text, m.id, m.madeAt = strings.Join(relayed.Lines, "\n"), relayed.ID, time.Now()
 	m.isEnd, m.tellsOfOutage, m.isMarkedLate = relayed.IsEnd, relayed.TellsOfOutage, relayed.IsMarkedLate
 	m.key = alertKey{kind: fsm.EventKind(m.Kind), subject: m.Subject, finding: m.Code, relayedFor: m.Node}
+	if m.Severity == "" {
+		m = addSeverity(m)
+	}
 	for _, d := range a.destinations {
-		d.enqueueMessage(m, a.addresses)
+		d.enqueueMessage(m)
 	}
 	return nil
 }
 
-// followForMember reports whether the message with this ID still waits for its first destination. If all have failed,
-// it drops the message and returns an error, so that the next member can send it. The caller has the lock.
+// addSeverity returns m, which comes from a release that knows no severities, with one. The message does not say enough
+// to be sure of it, so every target gets the result.
+func addSeverity(m message) message {
+	m.Severity, m.Addresses, m.isForAll = view.SeverityWarning, []netip.Addr{}, true
+	if m.tellsOfOutage || m.Code == string(view.NoLeader) || isAboutClients(fsm.EventKind(m.Kind)) {
+		m.Severity = view.SeverityCritical
+	}
+	if addr, err := netip.ParseAddr(m.Subject); err == nil {
+		m.Addresses = append(m.Addresses, addr)
+	}
+	m.Title = formatTitle(m.Cluster, m.Severity, strings.TrimPrefix(m.Title, "buoy "+m.Cluster+": "))
+	return m
+}
+
+// followForMember reports whether the message with this ID still waits for its first destination. If all that want it
+// have failed, it drops the message and returns an error, so that the next member can send it. The caller has the lock.
 func (a *Alerts) followForMember(id string) (isSending bool, err error) {
 	var m message
+	var done []*destination
 	for _, d := range a.destinations {
-		var isWaiting bool
-		if m, isWaiting = d.findWaiting(func(each message) bool { return each.id == id }); !isWaiting {
-			return false, nil
+		waiting, isWaiting := d.findWaiting(func(each message) bool { return each.id == id })
+		if !isWaiting {
+			done = append(done, d)
+			continue
 		}
-		isSending = isSending || d.failure.Load() == nil || time.Since(m.madeAt) < deliveryTime
+		m, isSending = waiting, isSending || d.failure.Load() == nil || time.Since(waiting.madeAt) < deliveryTime
+	}
+	if m.id == "" || slices.ContainsFunc(done, func(d *destination) bool { return d.wants(m) }) {
+		return false, nil
 	}
 	if isSending {
 		return true, nil

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 type alertState struct {
 	event     fsm.Event // the newest event
 	active    bool      // the problem exists now, or the last move still needs its alert
-	notified  bool      // the last alert said that the problem exists
 	since     time.Time // when the problem began, or when the last move happened
 	changedAt time.Time // when active last changed
 	endDueAt  time.Time // when the end of the problem is certain enough for an alert
@@ -23,16 +23,25 @@ type alertState struct {
 	missedOutages  int       // how many of these times were outages that have lasted settleTime, and have ended without an alert
 	failuresInRow  int       // how often a balancer has failed, each time less than repeatInterval after the previous failure
 
+	// isHeldBack says that the limit on repeats has kept the present outage from its alert. missedSeverity is the
+	// highest severity that such an alert would have had.
+	isHeldBack     bool
+	missedSeverity view.Severity
+
+	// open is nil unless the last alert has said that the problem exists. Several states may share it. toldAt is when
+	// the problem was last told, or has returned before its end was sent. holder had its address then.
+	open   *openAlert
+	toldAt time.Time
+	holder string
 	// problems are those behind the verdict of which the title of the last alert has told.
 	problems []view.OutageProblem
-	// common is the open alert about a finding that has an alert for each address. Several states may share it.
-	common *alert
 
-	lapse      *lapse           // nil unless the problem has had its alert, and this node has stopped leading since
-	statement  string           // what the last alert about a finding has stated
-	loss       view.AddressLoss // what the last alert about a lost leader has said of the addresses
-	downSince  time.Time        // of a move: see daemonStart
-	mayBeOlder bool             // this daemon has started without a leader, so the outage may have begun before since
+	lapse      *lapse    // nil unless the problem has had its alert, and no event will end it
+	lookAt     time.Time // when to look again whether a member is still stopped cleanly; zero unless it was
+	wasOff     bool      // that member was stopped cleanly at the last look
+	statement  string    // what the last alert about a finding has stated
+	downSince  time.Time // of a move: see daemonStart
+	mayBeOlder bool      // the problem may have begun before since
 }
 
 // recordProblem records an event that is not a move.
@@ -42,11 +51,14 @@ func (s *alertState) recordProblem(e fsm.Event, now time.Time) {
 	case e.Kind == fsm.EventRole:
 		s.active = e.State == fsm.VRRPFault
 	case e.Phase == fsm.PhaseHidden, e.Phase == fsm.PhaseLapsed:
-		s.active = s.active && s.notified // Such a problem gets no alert. But one that has had its alert is not over.
+		s.active = s.active && s.open != nil // Such a problem gets no alert. But one that has had its alert is not over.
 	default:
 		s.active = e.Phase == fsm.PhaseBegan
 	}
 	s.event, s.lapse = e, nil
+	if e.Phase == fsm.PhaseBegan {
+		s.toldAt = now
+	}
 	if e.Phase == fsm.PhaseLapsed && s.active {
 		s.lapse = &lapse{checkAt: now.Add(settleTime)}
 	}
@@ -61,7 +73,7 @@ func (s *alertState) recordProblem(e fsm.Event, now time.Time) {
 // recordBeginning counts a problem that is reported at now.
 func (s *alertState) recordBeginning(now time.Time) {
 	gap := now.Sub(s.changedAt)
-	s.changedAt = now
+	s.changedAt, s.isHeldBack, s.lookAt, s.wasOff = now, false, time.Time{}, false
 	if isLeaderless(s.event) {
 		s.changedAt = s.event.At // The event has waited for an election.
 	}
@@ -78,14 +90,14 @@ func (s *alertState) recordBeginning(now time.Time) {
 	if s.event.Kind == fsm.EventRole || s.event.Kind == fsm.EventBridged || isLeaderless(s.event) {
 		s.failuresInRow++
 	}
-	if !s.notified {
-		s.since = s.changedAt
+	if s.open == nil {
+		s.since, s.mayBeOlder = s.changedAt, s.event.MayBeOlder
 	}
 }
 
 // recordEnd notes that the problem is no longer reported. wasHidden says that its member has just come back.
 func (s *alertState) recordEnd(now time.Time, wasHidden bool) {
-	if s.isOutage() && s.event.Phase == fsm.PhaseOver && !s.notified && now.Sub(s.changedAt) >= settleTime {
+	if s.isOutage() && s.event.Phase == fsm.PhaseOver && s.open == nil && now.Sub(s.changedAt) >= settleTime {
 		s.missedOutages++
 	}
 	s.changedAt, s.endDueAt = now, now.Add(settleTime)
@@ -96,7 +108,7 @@ func (s *alertState) recordEnd(now time.Time, wasHidden bool) {
 
 // isLastingFinding reports whether s is about a finding that has to last findingTime.
 func (s *alertState) isLastingFinding() bool {
-	return s.event.Kind == fsm.EventFinding && !isLeaderless(s.event)
+	return s.event.Kind == fsm.EventFinding && !isLeaderless(s.event) && !view.Code(s.event.Finding).Meaning().IsOverdue
 }
 
 // isOutage reports whether s is about a problem that takes the site down, or may do so.
@@ -118,18 +130,21 @@ func (s *alertState) dueAt() (time.Time, bool) {
 	switch {
 	case s.lapse != nil:
 		return s.lapse.checkAt, true
-	case !s.active && s.notified:
+	case !s.active && s.open != nil:
 		return s.endDueAt, true
 	case !s.active:
 		return later(s.allowedAt(), s.endDueAt), s.missedOutages > 0
-	case s.notified:
+	case s.open != nil:
 		return time.Time{}, false
 	case s.isLastingFinding():
 		return later(s.allowedAt(), s.since.Add(findingTime)), true
 	case s.event.Kind == fsm.EventMoved:
 		return later(s.allowedAt(), s.changedAt), true
 	}
-	dueIfItLasts := later(s.allowedAt(), s.changedAt.Add(settleTime))
+	dueIfItLasts := later(s.lookAt, s.changedAt.Add(settleTime))
+	if s.isHeldBack || !s.isOutage() { // An outage gets a look even if it can get no alert: see holdBack.
+		dueIfItLasts = later(dueIfItLasts, s.allowedAt())
+	}
 	// A failure in a row need not last. But a short one is no outage, so it gets only one alert in each interval.
 	dueAsFailureInRow := later(s.intervalStart.Add(repeatInterval), s.changedAt)
 	if s.failuresInRow >= failureThreshold && dueAsFailureInRow.Before(dueIfItLasts) {
@@ -140,67 +155,60 @@ func (s *alertState) dueAt() (time.Time, bool) {
 
 func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
 
-// isOutdatedMove reports whether s is a move that the limit on repeats has held back, and this node no longer has the address.
-func (s *alertState) isOutdatedMove(status view.Diagnosis) bool {
-	isStillHere := func(a view.Address) bool {
-		return a.IP.String() == s.event.Subject && a.Holder == status.Self && !status.KnowsOnlyLastHolder(a)
-	}
-	return s.event.Kind == fsm.EventMoved && s.since.Before(s.allowedAt()) && !slices.ContainsFunc(status.Addresses, isStillHere)
+// holdBack records that the limit on repeats keeps the outage of s from its alert. The alert that counts it later
+// needs its severity.
+func (s *alertState) holdBack(status *look) {
+	s.isHeldBack, s.missedSeverity = true, s.missedSeverity.Max(s.newAlert(status).severity)
 }
 
-// takeAlert returns the alert for s and marks it as sent.
-func (s *alertState) takeAlert(now time.Time, status view.Diagnosis) alert {
+// waitForStoppedMember reports whether s is about a member that has been stopped cleanly, and may still be under
+// maintenance. It then sets the time of the next look.
+func (s *alertState) waitForStoppedMember(now time.Time, status *look) (waits bool) {
+	if s.event.Kind != fsm.EventUnreachable {
+		return false
+	}
+	m, _ := status.Member(s.event.Subject)
+	dueAt := now
+	switch {
+	case m.Off && m.Drain != nil && m.Drain.Until != nil:
+		dueAt = later(s.changedAt.Add(findingTime), *m.Drain.Until)
+	case m.Off:
+		dueAt = s.changedAt.Add(findingTime)
+	case s.wasOff: // Its daemon has started, and gets the usual time to answer.
+		dueAt = now.Add(settleTime)
+	}
+	s.wasOff, s.lookAt = m.Off, earlier(dueAt, now.Add(settleTime))
+	return dueAt.After(now)
+}
+
+// newAlert returns the alert for s alone. The details of a problem change without an event, so it takes them from
+// status, and s remembers them.
+func (s *alertState) newAlert(status *look) alert {
 	a := alert{
 		event: s.event, over: !s.active, since: s.since, until: s.changedAt, times: max(s.times, 1),
-		downSince: s.downSince, mayBeOlder: s.mayBeOlder, status: status,
+		outages: s.missedOutages, mayBeOlder: s.mayBeOlder, status: status.Diagnosis, severity: rateProblem(s.event),
 	}
-	if s.active {
-		a.event.Reason = s.updateFacts(status)
-		isUntold := func(problem view.OutageProblem) bool { return !s.titleTellsOf(problem) }
-		s.problems = slices.DeleteFunc(status.ListOutageProblems(), isUntold)
-		a.problems = s.problems
-	} else if isAboutClients(s.event.Kind) {
-		a.problems = slices.DeleteFunc(status.ListOutageProblems(), func(problem view.OutageProblem) bool {
-			return problem.Address.IsValid() && problem.Address.String() != s.event.Subject
-		})
+	if addr := s.address(); addr.IsValid() {
+		a.addresses = []netip.Addr{addr}
 	}
-	if s.active || s.notified { // Otherwise they are about an earlier outage.
-		a.statement, a.loss = s.statement, s.loss
+	if !s.active {
+		a.severity = a.severity.Max(s.missedSeverity)
+		return a
 	}
-	a.outages = s.missedOutages
-	if a.outages > 0 && s.active {
+	if a.outages > 0 {
 		a.outages++
 	}
-	if !s.notified { // Otherwise the alert only ends an earlier one.
-		s.countAlert(now)
-	}
-	if s.event.Kind == fsm.EventMoved {
-		s.active = false
-	}
-	s.notified = s.active
+	a.addFacts(status)
+	s.statement, s.problems = a.statement, slices.Clone(a.problems)
 	return a
 }
 
-// updateFacts takes what the alert says from status, because the details of a problem change without an event. It returns the reason.
-func (s *alertState) updateFacts(status view.Diagnosis) (reason string) {
-	s.statement = s.event.Reason
-	if isLeaderless(s.event) {
-		s.loss = status.JudgeAddressLoss(s.event.From == status.Self)
-	} else if cause, found := status.FindAlertCause(s.event); found && status.IsLeadersView() {
-		s.statement = cause.Statement
-		return cause.Fact()
+// rateProblem returns the severity of the problem that e is about, as the table of findings has it.
+func rateProblem(e fsm.Event) view.Severity {
+	if e.Kind == fsm.EventFinding {
+		return view.Code(e.Finding).Meaning().RateAlert()
 	}
-	return s.event.Reason
-}
-
-// titleTellsOf reports whether the title of the alert for s says that clients are not served, or may not be, because of
-// problem.
-func (s *alertState) titleTellsOf(problem view.OutageProblem) bool {
-	if isLeaderless(s.event) {
-		return s.loss.Kind != view.LossNone && problem.Code == view.NoLeader
-	}
-	kind, subject := problem.Finding.NameAlert()
-	return isAboutClients(kind) && kind == s.event.Kind && subject == s.event.Subject
+	return view.MeaningOfAlert(e.Kind).RateAlert()
 }
 
 // countAlert counts an alert against the limit on repeats.
@@ -209,5 +217,5 @@ func (s *alertState) countAlert(now time.Time) {
 		s.intervalStart, s.sentInInterval = now, 0
 	}
 	s.sentInInterval++
-	s.times, s.missedOutages = 0, 0
+	s.times, s.missedOutages, s.missedSeverity = 0, 0, ""
 }

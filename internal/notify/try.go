@@ -15,18 +15,16 @@ import (
 // kindTest is the kind of an alert that an operator sends to test the targets.
 const kindTest fsm.EventKind = "test"
 
-// Test sends an alert to each target once, and reports each answer as it comes. e has the leader and the term. The
+// Test sends an alert to each target once, whatever its least severity, and reports each answer as it comes. e has the leader and the term. The
 // error says how many targets have not accepted it. Mails take turns, as they do for any alert: see mailAccount.
 func (a *Alerts) Test(ctx context.Context, id Identity, e fsm.Event, report func(string)) error {
-	a.mu.Lock()
-	targets := a.destinations
-	a.mu.Unlock()
+	targets := a.listDestinations()
 	if len(targets) == 0 {
 		return errors.New("no target is configured: see alerts in the configuration")
 	}
 	e.Kind = kindTest
 	e.At = time.Now()
-	m := id.newMessage(alert{event: e, since: e.At, times: 1})
+	m := id.newMessage(alert{event: e, severity: view.SeverityInfo, since: e.At, times: 1})
 	type result struct {
 		answer string
 		err    error
@@ -71,9 +69,7 @@ func (d *destination) sendOnce(ctx context.Context, m message) (answer string, e
 
 // Warnings returns a warning for each server that has not accepted the last alert, and for each recipient that was refused.
 func (a *Alerts) Warnings(node string) (warnings []view.Finding) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, d := range a.destinations {
+	for _, d := range a.listDestinations() {
 		failure := d.failure.Load()
 		if failure == nil {
 			continue

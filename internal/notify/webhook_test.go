@@ -52,7 +52,8 @@ func TestGenericWebhook(t *testing.T) {
 		t.Errorf("got %+v", r)
 	}
 	for key, want := range map[string]any{
-		"title": "buoy web: lb1 has taken 203.0.113.10 from lb2", "message": testMessage.Text, "cluster": "web", "node": "lb1",
+		"title": "buoy web: warning: lb1 has taken 203.0.113.10 from lb2", "message": testMessage.Text,
+		"severity": "warning", "cluster": "web", "node": "lb1",
 		"kind": "moved", "subject": "203.0.113.10", "from": "lb2", "over": false, "reason": testMessage.Reason, "state": nil,
 		"term": 7.0, "leader": "lb1", "since": "2026-11-26T12:00:00Z", "at": "2026-11-26T12:00:00Z", "times": 1.0,
 	} {
@@ -79,7 +80,7 @@ func TestSlack(t *testing.T) {
 		if _, err := to.sendMessage(t.Context(), m); err != nil {
 			t.Fatal(err)
 		}
-		want := "*buoy web: lb1 has taken 203.0.113.10 from lb2 &lt;!channel&gt; &amp; co*\n" + testMessage.Text
+		want := "*buoy web: warning: lb1 has taken 203.0.113.10 from lb2 &lt;!channel&gt; &amp; co*\n" + testMessage.Text
 		if r := <-got; len(r.body) != 1 || r.body["text"] != want {
 			t.Errorf("got %+v", r)
 		}

@@ -1,6 +1,9 @@
 package view
 
-import "slices"
+import (
+	"net/netip"
+	"slices"
+)
 
 // This file has all answers to the question whether clients are served. Each reads JudgeClients. The first line of the
 // status words its Outcome as it is. The others differ from that line, and each says here how, and why:
@@ -47,26 +50,24 @@ func (s Diagnosis) ListOutageProblems() []OutageProblem {
 // why the other members are silent. This node may know more: that their daemons have stopped, or that it has itself
 // given the addresses up.
 func (s Diagnosis) JudgeAddressLoss(wasHolder bool) AddressLoss {
-	var givenUp, dropped []string
+	var givenUp, dropped []netip.Addr
 	for _, a := range s.JudgeClients().Addresses {
 		if wasHolder && (!a.Kept || a.Holder != s.Self) {
-			givenUp = append(givenUp, a.IP.String())
+			givenUp = append(givenUp, a.IP)
 		}
 		if a.Condition == HolderDropped {
-			dropped = append(dropped, a.IP.String())
+			dropped = append(dropped, a.IP)
 		}
 	}
-	if len(s.Addresses) == 0 && s.Raft.Leader == "" && s.OnOwnNetwork() { // A witness may list no address.
-		dropped = []string{"the address"}
-	}
-	mayLack := len(dropped) > 0 && s.Others == nil
+	listsNone := len(s.Addresses) == 0 && s.Raft.Leader == "" && s.OnOwnNetwork() // A witness may list no address.
+	mayLack := (len(dropped) > 0 || listsNone) && s.Others == nil
 	switch {
 	case mayLack && !s.MayBeElsewhere:
-		return AddressLoss{LossCertain, JoinNames(dropped, "or")}
+		return AddressLoss{LossCertain, dropped}
 	case len(givenUp) > 0:
-		return AddressLoss{LossGivenUp, JoinNames(givenUp, "and")}
+		return AddressLoss{LossGivenUp, givenUp}
 	case mayLack:
-		return AddressLoss{LossPossible, JoinNames(dropped, "or")}
+		return AddressLoss{LossPossible, dropped}
 	}
 	return AddressLoss{}
 }

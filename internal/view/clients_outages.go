@@ -73,8 +73,8 @@ func (s Status) mayDoubtStand(f Finding) bool {
 // AddressLoss is what a node without a leader can tell people about the addresses.
 type AddressLoss struct {
 	Kind LossKind
-	// Addresses lists the addresses concerned, as part of a sentence.
-	Addresses string
+	// Addresses are those concerned. It is empty if this node knows none.
+	Addresses []netip.Addr
 }
 
 // LossKind says how much is known of an AddressLoss.

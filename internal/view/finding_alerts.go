@@ -1,7 +1,6 @@
 package view
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -27,20 +26,17 @@ func (f Finding) NameAlert() (kind fsm.EventKind, subject string) {
 	return kind, subject
 }
 
-// AlertAddress returns the fsm.Event.Address of f. Missing clients have an alert for each address, because the warning
-// about an address that nobody uses any more never ends.
+// AlertAddress returns the fsm.Event.Address of f. A finding that is about an address and no member is followed for
+// each address. So are missing clients, because the warning about an address that nobody uses any more never ends.
 func (f Finding) AlertAddress() netip.Addr {
-	if f.Code == ClientsMissing {
+	if f.Member == "" || f.Code == ClientsMissing {
 		return f.Address
 	}
 	return netip.Addr{}
 }
 
-// FindAlertCause returns the worst finding behind the problem that e is about, or false if s has none.
-func (s Diagnosis) FindAlertCause(e fsm.Event) (Finding, bool) { return s.IndexAlertCauses().Find(e) }
-
-// AlertCauses has the worst finding behind each alert.
-type AlertCauses map[alertKey]*Finding
+// AlertCauses has the findings behind each alert, the worst first. A finding may be there more than once.
+type AlertCauses map[alertKey][]*Finding
 
 // alertKey identifies the problem that an alert is about. code and address are set only for fsm.EventFinding.
 type alertKey struct {
@@ -50,7 +46,7 @@ type alertKey struct {
 	address netip.Addr
 }
 
-// IndexAlertCauses returns the results of FindAlertCause for all events.
+// IndexAlertCauses returns the findings of s by the alert that they cause.
 func (s Diagnosis) IndexAlertCauses() AlertCauses {
 	causes := AlertCauses{}
 	for _, list := range [][]Finding{s.ShownProblems(), s.Problems, s.Findings} {
@@ -58,23 +54,48 @@ func (s Diagnosis) IndexAlertCauses() AlertCauses {
 			kind, subject := f.NameAlert()
 			asFinding := alertKey{fsm.EventFinding, f.Member, f.Code, f.AlertAddress()}
 			for _, key := range []alertKey{{kind: kind, subject: subject}, asFinding} {
-				causes[key] = cmp.Or(causes[key], &list[i])
+				causes[key] = append(causes[key], &list[i])
 			}
 		}
 	}
 	return causes
 }
 
-// Find is Diagnosis.FindAlertCause.
+// Find returns the worst finding behind the problem that e is about, or false if there is none.
 func (causes AlertCauses) Find(e fsm.Event) (Finding, bool) {
+	if found := causes.list(e); len(found) > 0 {
+		return *found[0], true
+	}
+	return Finding{}, false
+}
+
+// ListAddresses returns the floating IPs of the findings behind the problem that e is about. It may repeat some.
+func (causes AlertCauses) ListAddresses(e fsm.Event) (addresses []netip.Addr) {
+	for _, f := range causes.list(e) {
+		if addr := f.concernedAddress(); addr.IsValid() {
+			addresses = append(addresses, addr)
+		}
+	}
+	return addresses
+}
+
+func (causes AlertCauses) list(e fsm.Event) []*Finding {
 	key := alertKey{kind: e.Kind, subject: e.Subject}
 	if e.Kind == fsm.EventFinding {
 		key.code, key.address = Code(e.Finding), e.Address
 	}
-	if cause := causes[key]; cause != nil {
-		return *cause, true
+	return causes[key]
+}
+
+// FindExplanation returns the finding that people see for f: the one that hides f, or else f itself.
+func (s Status) FindExplanation(f Finding) Finding {
+	for _, other := range s.Problems {
+		isAboutOther := other.Address.IsValid() && f.Address.IsValid() && other.Address != f.Address
+		if !isAboutOther && f.isHiddenBy(other) {
+			return other
+		}
 	}
-	return Finding{}, false
+	return f
 }
 
 // MayHideProblem reports whether the problem that e is about may last although the leader's status s has no finding for it. Most

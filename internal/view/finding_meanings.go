@@ -1,6 +1,10 @@
 package view
 
-import "github.com/buoy-lb/buoy/fsm"
+import (
+	"fmt"
+
+	"github.com/buoy-lb/buoy/fsm"
+)
 
 // Meaning is what a Code means to all that show findings: the status, the page, doctor, setup, alerts and metrics.
 type Meaning struct {
@@ -11,7 +15,10 @@ type Meaning struct {
 	// Outcome says what the clients get, if that is why the Health is HealthDegraded.
 	Outcome Outcome
 	Alert   Alert
-	Doctor  DoctorRule
+	// IsOverdue says that the finding appears only once its fault has lasted, so its alert does not wait for
+	// FindingAlertDelay. NeedsNoAction says that its alert is only for information.
+	IsOverdue, NeedsNoAction bool
+	Doctor                   DoctorRule
 	// Topic is the usual Topic of such findings, if `buoy history --faults` has them.
 	Topic Topic
 	// HiddenBy lists the codes of findings that make this finding redundant. Output for people omits this finding if the status
@@ -36,10 +43,22 @@ const (
 )
 
 // Alert is the alert that a finding causes within seconds. If its Kind is empty, a finding that lasts causes an fsm.EventFinding. In
-// the titles, %s is the member or the address.
+// the titles, %s is the member or the addresses, and words such as [is|are] follow their number.
 type Alert struct {
 	Kind        fsm.EventKind
 	Began, Over string
+}
+
+// FormatTitle returns the title of the beginning or the end of a about subject, which names count things.
+func (a Alert) FormatTitle(isOver bool, subject string, count int) string {
+	format, number := a.Began, singular
+	if isOver {
+		format = a.Over
+	}
+	if count > 1 {
+		number = plural
+	}
+	return fmt.Sprintf(numberForms.ReplaceAllString(format, number), subject)
 }
 
 // DoctorRule says what `buoy doctor` makes of a fault on its own machine.
@@ -69,7 +88,7 @@ var Meanings = map[Code]Meaning{
 	Duplicate:  {Health: HealthDegraded, Harm: ClientsFail},
 	NoServer: {
 		Health: HealthDegraded, Harm: ClientsFail, Topic: TopicServers, Outcome: OutcomeErrors,
-		Alert: Alert{fsm.EventClientsGetErrors, "clients of %s get errors", "%s is served again"},
+		Alert: Alert{fsm.EventClientsGetErrors, "clients of %s get errors", "%s [is|are] served again"},
 	},
 	ClientsCutOff: {
 		Health: HealthDegraded, Harm: ClientsFail, Topic: TopicOutside, Outcome: OutcomeDown,
@@ -78,7 +97,7 @@ var Meanings = map[Code]Meaning{
 
 	NoLeader: {Health: HealthWarning, Harm: ClientsMayFail, Topic: TopicContact},
 	Paused:   {Health: HealthWarning, Harm: ClientsMayFail},
-	SlowMove: {Health: HealthWarning, Harm: ClientsMayFail},
+	SlowMove: {Health: HealthWarning, Harm: ClientsMayFail, IsOverdue: true},
 	Stalls:   {Health: HealthWarning, Harm: ClientsMayFail, HiddenBy: []Code{Bridged}},
 	Bridged: {
 		Health: HealthWarning, Harm: ClientsMayFail, Topic: TopicBalancer,
@@ -86,7 +105,7 @@ var Meanings = map[Code]Meaning{
 	},
 	Contested: {
 		Health: HealthWarning, Harm: ClientsMayFail,
-		Alert: Alert{fsm.EventExternalChange, "something else keeps moving %s away", "%s is no longer being moved away"},
+		Alert: Alert{fsm.EventExternalChange, "something else keeps moving %s away", "%s [is|are] no longer being moved away"},
 	},
 	Certificate: {
 		Health: HealthWarning, Harm: ClientsMayFail, Doctor: DoctorWeighsUp,
@@ -102,7 +121,7 @@ var Meanings = map[Code]Meaning{
 	},
 	Unconfirmed: {
 		Health: HealthWarning, Harm: NextFault, HiddenBy: []Code{CannotWrite},
-		Alert: Alert{fsm.EventUnconfirmed, "%s cannot be confirmed", "%s is confirmed again"},
+		Alert: Alert{fsm.EventUnconfirmed, "%s cannot be confirmed", "%s [is|are] confirmed again"},
 	},
 	AddressMissing: {
 		Health: HealthWarning, Harm: NextFault, Doctor: DoctorObjects,
@@ -155,7 +174,7 @@ var Meanings = map[Code]Meaning{
 	LostLogLines:     {Health: HealthWarning, Harm: NextStart},
 	OwnView:          {Health: HealthWarning, Harm: NextStart},
 
-	Damped:        {Health: HealthWarning, Harm: PastFaults},
+	Damped:        {Health: HealthWarning, Harm: PastFaults, NeedsNoAction: true},
 	ManyElections: {Health: HealthWarning, Harm: PastFaults},
 }
 

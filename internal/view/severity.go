@@ -30,3 +30,15 @@ func (s Severity) Max(other Severity) Severity {
 	}
 	return s
 }
+
+// RateAlert returns the severity of the alert about a finding with this Meaning. A red finding without an alert of its
+// own is only a warning, because the alert about the outage has come minutes earlier.
+func (m Meaning) RateAlert() Severity {
+	switch {
+	case m.Alert.Kind != "" && m.Outcome.isOutage():
+		return SeverityCritical
+	case m.NeedsNoAction:
+		return SeverityInfo
+	}
+	return SeverityWarning
+}

@@ -66,6 +66,9 @@ func (s Status) Capitalize(text string) string {
 	return strings.Replace(text, first, strings.ToUpper(first[:1])+first[1:], 1)
 }
 
+// FormatSentence returns text with a capital letter and a full stop.
+func (s Status) FormatSentence(text string) string { return s.newSentence(text).Text }
+
 // newSentence returns text with a capital letter and a full stop.
 func (s Status) newSentence(text string) Line {
 	if strings.TrimRight(text, ".:?") == text {

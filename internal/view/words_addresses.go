@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -160,17 +161,29 @@ func (s Status) describeLastSeen() string {
 	return fmt.Sprintf("%d addresses were last seen on %s", len(unknown), JoinNames(slices.Compact(holders), "and"))
 }
 
-// NameConfirmedHolder returns the member at which the leader has found addresses, and those addresses as part of a
-// sentence. holder is "" if there is no such member.
-func (s Status) NameConfirmedHolder() (holder, addresses string) {
+// FindConfirmedHolder returns the member at which the leader has found addresses, and those addresses. holder is "" if
+// there is no such member.
+func (s Status) FindConfirmedHolder() (holder string, held []netip.Addr) {
 	if s.Raft.Leader == "" {
-		return "", ""
+		return "", nil
 	}
-	var held []string
 	for _, ip := range s.Addresses {
 		if ip.isSettled() && (holder == "" || ip.Holder == holder) {
-			holder, held = ip.Holder, append(held, ip.IP.String())
+			holder, held = ip.Holder, append(held, ip.IP)
 		}
 	}
-	return holder, JoinNames(held, "and")
+	return holder, held
+}
+
+// NameAddresses returns the first of the addresses and the number of the others, as part of a sentence.
+func NameAddresses(addresses []netip.Addr, conjunction string) string {
+	switch len(addresses) {
+	case 0:
+		return "the address"
+	case 1:
+		return addresses[0].String()
+	case 2:
+		return fmt.Sprintf("%s %s 1 other address", addresses[0], conjunction)
+	}
+	return fmt.Sprintf("%s %s %d other addresses", addresses[0], conjunction, len(addresses)-1)
 }

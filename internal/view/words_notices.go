@@ -52,6 +52,9 @@ func (s Status) Notices() (notices []Notice) {
 	return notices
 }
 
+// NewNotice returns the Notice for f alone.
+func (s Status) NewNotice(f Finding) Notice { return s.newNotice([]Finding{f}) }
+
 // canMerge reports whether one Notice can stand for a and b without leaving anything out. Their commands may differ.
 func (s Status) canMerge(a, b Finding) bool {
 	switch {

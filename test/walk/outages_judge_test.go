@@ -199,7 +199,7 @@ func TestJudgeFindsMistakesInMails(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := story{eventAt: at(0), downtimes: test.downtimes}
 			for second, title := range test.titles {
-				s.mails = append(s.mails, mail{at(second), "lb1", "buoy web: " + title})
+				s.mails = append(s.mails, mail{at: at(second), sender: "lb1", title: "buoy web: " + title})
 			}
 			if got := s.findMistakes(); !slices.Equal(got, test.want) {
 				t.Errorf("got %q, want %q", got, test.want)

@@ -25,6 +25,7 @@ func (p *parts) publishEvent(e fsm.Event) {
 func (p *parts) notifyIdentity() notify.Identity {
 	return notify.Identity{
 		Cluster: p.cfg.Cluster, Node: p.cfg.Node.ID, Instance: p.node.Status().Node.Instance, FloatingIPs: p.cfg.FloatingIPs,
+		IsSpread: p.cfg.Spread,
 	}
 }
 
