@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/emersion/go-smtp"
+
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 const mailURL = "smtp://" + router + ":2525/?from=buoy@example.com&to=ops@example.com&starttls=no"
@@ -26,8 +28,24 @@ type inbox struct {
 	isGreylisting atomic.Bool  // the next recipient is refused once
 	scanTime      atomic.Int64 // how long the server takes to confirm a mail, as a time.Duration
 	mu            sync.Mutex
-	subjects      []string
+	subjects      []string // without the cluster's name and the severity
 	texts         []string // the subject and the body of each mail, in one line
+	mails         []wholeMail
+}
+
+// wholeMail is a mail as its recipient sees it.
+type wholeMail struct {
+	at                time.Time
+	to, subject, body string
+}
+
+// subjectParts matches every subject. The previous release sends no severity.
+var subjectParts = regexp.MustCompile(`^(?:buoy [^:]*: )?(?:(info|warning|critical): )?(.*)$`)
+
+// splitSubject returns the severity in a subject, if it has one, and the title that follows.
+func splitSubject(subject string) (severity view.Severity, title string) {
+	parts := subjectParts.FindStringSubmatch(subject)
+	return view.Severity(parts[1]), parts[2]
 }
 
 func startMailServer(t *testing.T) *inbox {
@@ -71,8 +89,11 @@ func (in *inbox) Data(r io.Reader) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.t.Logf("mail: %s\n%s", m.Header.Get("Subject"), body)
-	_, subject, _ := strings.Cut(m.Header.Get("Subject"), ": ") // The cluster's name comes first.
-	in.subjects = append(in.subjects, subject)
+	_, title := splitSubject(m.Header.Get("Subject"))
+	in.subjects = append(in.subjects, title)
+	in.mails = append(in.mails, wholeMail{
+		at: time.Now(), to: m.Header.Get("To"), subject: m.Header.Get("Subject"), body: string(body),
+	})
 	in.texts = append(in.texts, strings.Join(strings.Fields(m.Header.Get("Subject")+" "+string(body)), " "))
 	return err
 }
@@ -99,10 +120,17 @@ func (in *inbox) listMatching(pattern string) []string {
 	return slices.DeleteFunc(slices.Clone(in.subjects), func(subject string) bool { return !matches(subject) })
 }
 
+// listWhole returns the mails since the last call of clear, in the order in which they have arrived.
+func (in *inbox) listWhole() []wholeMail {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return slices.Clone(in.mails)
+}
+
 func (in *inbox) clear() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.subjects, in.texts = nil, nil
+	in.subjects, in.texts, in.mails = nil, nil, nil
 }
 
 // alertCommands matches the commands in the advice on alerts that follow the line with the URL.
