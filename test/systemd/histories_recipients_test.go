@@ -135,6 +135,11 @@ func (s *scene) mailTo(lists ...string) {
 	for _, list := range lists {
 		urls += strings.Replace(mailURL, "ops@example.com", list, 1) + "\n"
 	}
+	s.installAlerts(urls)
+}
+
+// installAlerts gives all machines a file of alerts with the lines in urls.
+func (s *scene) installAlerts(urls string) {
 	runOnAll(s.machines, "printf %s '"+urls+"' | install -m 600 -o buoy /dev/stdin /etc/buoy/alerts\n"+
 		`sed -i -e '$a alerts: [file:/etc/buoy/alerts]' -e '/^alerts:/d' /etc/buoy/buoy.yaml; buoy reload`)
 }
