@@ -28,6 +28,13 @@ func (n *ownNetwork) switchOn(m *machine) {
 	m.awaitBoot()
 }
 
+// killBuoyForGood kills the daemon, and keeps systemd from restarting it. Unlike a clean stop, that is mailed within
+// seconds.
+func (m *machine) killBuoyForGood() {
+	m.t.Helper()
+	m.run("systemctl kill --signal KILL buoy; systemctl stop buoy")
+}
+
 // wantLastMail fails the test unless the last of the subjects that match about also matches want.
 func (in *inbox) wantLastMail(about, want string) {
 	in.t.Helper()
@@ -41,7 +48,7 @@ func TestHistoryAfterKeepalivedEachOutageIsMailed(t *testing.T) {
 	n := migrate(t, false, "10.114.0.100/20")
 	lb1, lb2, lb3 := n.machines[0], n.machines[1], n.machines[2]
 	in := n.sendMail()
-	lb3.run("systemctl stop buoy")
+	lb3.killBuoyForGood()
 	in.wantMails("lb3 does not answer")
 
 	n.rebootFor(lb2, 20*time.Second)
@@ -76,7 +83,7 @@ func TestHistoryAfterKeepalivedPowerCutIsMailed(t *testing.T) {
 	lb3.run("systemctl kill --signal STOP buoy") // The machine has to keep running the application.
 	lb2.cutPower()
 	lb1.cutPower()
-	lb3.run("systemctl kill --signal KILL buoy; systemctl stop buoy")
+	lb3.killBuoyForGood()
 	time.Sleep(time.Minute)
 	lb3.run("systemctl start buoy")
 	n.switchOn(lb1)
@@ -109,7 +116,7 @@ func TestHistoryAfterKeepalivedMaintenanceIsMailedTruly(t *testing.T) {
 		t.Error("the warning outlasts the reload")
 	}
 	n.rebootFor(lb2, 30*time.Second)
-	in.wantMails("lb2 does not answer", "lb2 answers again", "lb2 is ready for its next start again")
+	in.wantMails("lb2 is ready for its next start again") // A clean stop of this length is not mailed.
 	lb2.run("buoy undrain")
 	lb1.awaitStatus("there is a spare", func(v view.Status) bool { return v.Next != nil })
 	in.wantMails("resolved: no other member can take over the address")
@@ -120,7 +127,7 @@ func TestHistoryAfterKeepalivedStandbyMailsAnOutage(t *testing.T) {
 	n := migrate(t, false, "10.114.0.100/20")
 	lb1, lb3 := n.machines[0], n.machines[2]
 	in := n.sendMail()
-	lb3.run("systemctl stop buoy")
+	lb3.killBuoyForGood()
 	in.wantMails("lb3 does not answer")
 	in.isGreylisting.Store(true)
 	lb1.cutPower()
@@ -136,7 +143,7 @@ func TestHistoryAfterKeepalivedMailsThroughTheFloatingIP(t *testing.T) {
 	in := n.sendMail()
 	runOnAll(n.machines[:2], `printf 'listen mail\n mode tcp\n bind :2525\n server relay `+router+`:2525\n' >>/etc/haproxy/haproxy.cfg
 		systemctl reload haproxy; sed -i 's/`+router+`/10.114.0.100/' /etc/buoy/alerts; buoy reload`)
-	lb3.run("systemctl stop buoy")
+	lb3.killBuoyForGood()
 	in.wantMails("lb3 does not answer")
 	n.rebootFor(lb2, 20*time.Second)
 	testutil.Eventually(t, "all three mails have arrived", func() bool { return len(in.list()) >= 3 })

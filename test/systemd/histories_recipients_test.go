@@ -211,7 +211,7 @@ func TestHistoryRecipientsBesideAClosedMailbox(t *testing.T) {
 	server.awaitMails(1, "lb2 has taken", "ops@example.com")
 	lb2.awaitStatusText("lb2 cannot send an alert to " + closedMailbox)
 	lb2.run("buoy reload")
-	s.machines[2].run("systemctl stop buoy")
+	s.machines[2].killBuoyForGood()
 	server.awaitMails(1, "lb3 does not answer", "ops@example.com")
 
 	time.Sleep(time.Until(server.listRefusals()[0].Add(5 * time.Minute)))

@@ -105,7 +105,7 @@ func TestHistoryAfterKeepalivedWitnessAway(t *testing.T) {
 	n := migrate(t, false, "10.114.0.100/20")
 	lb1, lb2, lb3 := n.machines[0], n.machines[1], n.machines[2]
 	in := n.sendMail()
-	lb3.run("systemctl stop buoy")
+	lb3.killBuoyForGood()
 	lb2.awaitStatusText(restartWarning)
 	testutil.Eventually(t, "the mail has the warning", func() bool { return in.hasText(restartWarning) })
 	lb2.run("systemctl stop buoy")
