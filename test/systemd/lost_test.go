@@ -253,7 +253,12 @@ func TestLossesReplacedInAPair(t *testing.T) {
 	standby.cutPower()
 	const lostStandby = "lb2 does not answer. No member could take over from lb1"
 	holder.awaitFirstWarning(lostStandby)
-	awaitAlert("Now: Clients are served by lb1.\n" + lostStandby + ".\n")
+	alert := awaitAlert("lb2 does not answer")
+	for _, text := range []string{"No member could take over from lb1", "\nNow: Clients are served by lb1."} {
+		if !strings.Contains(alert, text) {
+			t.Errorf("the alert lacks %q", text)
+		}
+	}
 	holder.run("systemctl stop haproxy")
 	holder.awaitStatus("HAProxy comes first", func(v view.Status) bool {
 		return v.Health == view.HealthDegraded && v.Problems[0].Command == "sudo systemctl start haproxy"
@@ -276,8 +281,9 @@ func TestLossesReplacedInAPair(t *testing.T) {
 	t.Log(s.machines[0].run("buoy history --faults; buoy history"))
 }
 
-// sendAlertsHere makes m send its alerts to the test. The function that it returns waits for an alert whose text has this beginning.
-func (m *machine) sendAlertsHere() (await func(beginning string)) {
+// sendAlertsHere makes m send its alerts to the test. The function that it returns waits for an alert whose text has
+// this beginning, and returns the text.
+func (m *machine) sendAlertsHere() (await func(beginning string) string) {
 	m.t.Helper()
 	texts := make(chan string, 100)
 	serve(m.t, router+":8099", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -288,15 +294,16 @@ func (m *machine) sendAlertsHere() (await func(beginning string)) {
 	}))
 	m.run("echo generic+http://" + router + `:8099/ >alerts; install -m 600 -o buoy alerts /etc/buoy/
 		echo 'alerts: ["file:/etc/buoy/alerts"]' >>/etc/buoy/buoy.yaml; buoy reload`)
-	return func(beginning string) {
+	return func(beginning string) (text string) {
 		m.t.Helper()
-		for text := ""; !strings.HasPrefix(text, beginning); m.t.Logf("an alert:\n%s", text) {
+		for ; !strings.HasPrefix(text, beginning); m.t.Logf("an alert:\n%s", text) {
 			select {
 			case text = <-texts:
 			case <-time.After(waitLimit):
 				m.t.Fatalf("no alert begins with %q", beginning)
 			}
 		}
+		return text
 	}
 }
 
