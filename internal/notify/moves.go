@@ -134,7 +134,7 @@ func (w *moveWatch) listExpected(group []*alertState, status *look) (expected []
 		case ip.Moving != nil:
 			isExpected = ip.Moving.To == status.Self && (ip.Holder == from || !isMember || ip.Holder == status.Self)
 		case ip.Holder == status.Self: // The leader may be ahead of this node's log.
-			isExpected = from != status.Self && (ip.Since == nil || (firstSince != nil && !ip.Since.Before(*firstSince)))
+			isExpected = from == status.Self || ip.Since == nil || (firstSince != nil && !ip.Since.Before(*firstSince))
 		case w.isSpread: // The order may not be in the log yet.
 			isExpected = ip.Holder == from && holder.CannotServe() && ip.Succession != nil && ip.Succession.To == status.Self
 		default:
@@ -150,12 +150,12 @@ func (w *moveWatch) listExpected(group []*alertState, status *look) (expected []
 // announce adds those of the expected addresses to the alert a that are still awaited.
 func (w *moveWatch) announce(a *alert, expected []view.Address, now time.Time) {
 	for _, ip := range expected {
-		if !w.awaited[ip.IP] {
+		switch isHere := ip.Holder == a.status.Self && ip.Moving == nil; {
+		case !w.awaited[ip.IP], isHere && a.event.From == a.status.Self: // It may not have needed a new claim.
 			continue
-		}
-		if ip.Holder == a.status.Self && ip.Moving == nil {
+		case isHere:
 			a.addresses = append(a.addresses, ip.IP)
-		} else {
+		default:
 			a.stillMoving = append(a.stillMoving, ip.IP)
 		}
 		if w.announced == nil || now.Sub(w.progressAt) >= view.SlowMoveThreshold {

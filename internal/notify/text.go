@@ -100,10 +100,10 @@ func (a alert) selectCauses() (selected []view.Finding) {
 func (a alert) describePresent() (lines []string) {
 	switch {
 	case a.status.Self == "": // A test has no status.
-	case len(a.problems) > 0 && len(a.status.Addresses) > 0 && !isLeaderless(a.event): // The title is the verdict.
-		lines = append(lines, "Now: "+a.status.Headline()+".")
-	case len(a.problems) == 0:
+	case len(a.problems) == 0, isLeaderless(a.event) && a.loss.Kind != view.LossPossible:
 		lines = append(lines, "Now: "+a.status.Verdict()+".")
+	case len(a.status.Addresses) > 0 && !isLeaderless(a.event): // The first line has said what clients get.
+		lines = append(lines, "Now: "+a.status.Headline()+".")
 	}
 	if listed := a.addresses[:len(a.addresses)-len(a.stillMoving)]; len(a.addresses) > 1 {
 		names := formatAddresses(listed[:min(len(listed), maxListedAddresses)])

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // This file compares the titles of the mails with what clients have really got. It finds three kinds of mistakes.
@@ -15,8 +17,8 @@ import (
 type mistake string
 
 const (
-	untoldOutage mistake = "no title says that clients are not served, or may not be"
-	untoldLength mistake = "no title gives the length of the outage"
+	untoldOutage mistake = "no critical title says that clients are not served, or may not be"
+	untoldLength mistake = "no critical title gives the length of the outage"
 	falseAlarm   mistake = "a title says for certain that clients are not served, but they are"
 )
 
@@ -47,6 +49,11 @@ func (m mail) tellsOfOutage() bool { return saysDoubt.MatchString(m.title) || m.
 // isCertain reports whether the title says for certain that clients are not served.
 func (m mail) isCertain() bool {
 	return saysOutage.MatchString(m.title) && !saysDoubt.MatchString(m.title)
+}
+
+// hasSeverity reports whether the title has this severity.
+func (m mail) hasSeverity(severity view.Severity) bool {
+	return strings.HasPrefix(m.title, "buoy web: "+string(severity)+": ")
 }
 
 // speaksOf returns the time that the title describes. People take it for the present, unless it says otherwise.
@@ -85,14 +92,14 @@ func (d downtime) covers(at time.Time) bool {
 // isToldBy reports whether m tells of the outage in time.
 func (d downtime) isToldBy(m mail) bool {
 	isInTime := d.covers(m.at) && m.at.Sub(d.tellableFrom) <= latestMailTime
-	return m.tellsOfOutage() && isInTime && !saysOutdated.MatchString(m.title)
+	return m.tellsOfOutage() && m.hasSeverity(view.SeverityCritical) && isInTime && !saysOutdated.MatchString(m.title)
 }
 
 // isMeasuredBy reports whether m follows the outage, and gives its length to within a quarter plus 10 s.
 func (d downtime) isMeasuredBy(m mail) bool {
 	match := saysLength.FindStringSubmatch(m.title)
 	earliestEnd := d.to.Add(-downtimeInterval) // The outage has ended between two looks.
-	if match == nil || m.isCertain() || m.at.Before(earliestEnd) {
+	if match == nil || m.isCertain() || !m.hasSeverity(view.SeverityCritical) || m.at.Before(earliestEnd) {
 		return false
 	}
 	length, err := time.ParseDuration(match[1])
@@ -175,6 +182,8 @@ func TestJudgeFindsMistakesInMails(t *testing.T) {
 		{"only an earlier doubt", long, map[int]string{-50: unsure, 100: end}, untold},
 		{"told at the repair", long, map[int]string{89: down, 100: end}, untold},
 		{"told as outdated", long, map[int]string{50: late, 100: end}, untold},
+		{"told as a warning", long, map[int]string{12: "warning: " + down, 100: end}, untold},
+		{"ended as a warning", long, map[int]string{12: down, 100: "warning: " + end}, unmeasured},
 		{"no length", long, map[int]string{12: down, 100: "clients are served again"}, unmeasured},
 		{"too short", long, map[int]string{12: down, 100: "clients are served again, after 50s"}, unmeasured},
 		{"too long", long, map[int]string{12: down, 100: "clients are served again, after 3m10s"}, unmeasured},
@@ -199,6 +208,9 @@ func TestJudgeFindsMistakesInMails(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := story{eventAt: at(0), downtimes: test.downtimes}
 			for second, title := range test.titles {
+				if !strings.HasPrefix(title, "warning: ") {
+					title = "critical: " + title
+				}
 				s.mails = append(s.mails, mail{at: at(second), sender: "lb1", title: "buoy web: " + title})
 			}
 			if got := s.findMistakes(); !slices.Equal(got, test.want) {
