@@ -9,6 +9,7 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
 	"github.com/buoy-lb/buoy/internal/oneline"
+	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -46,6 +47,8 @@ type address struct {
 	failingSince time.Time
 	lastError    string
 	lastCause    view.ErrorCause
+	lastAdvice   remedy.Advice
+	wasDeclined  bool // the cloud has declined the last claim
 	refusals     refusalSeries
 	missing      bool // the cloud does not know the address
 	// isUnanswered says that the cloud no longer says where the address is, so observedLocation may be out of date.
@@ -253,6 +256,8 @@ func (a *address) noteFailure(failed failedCall, now time.Time) {
 	a.failsForAll = assigner.ClassOf(err) == assigner.Shared
 	a.missing = errors.Is(err, assigner.ErrNoAddress)
 	a.lastError, a.lastCause = oneline.Of(err.Error()), findCloudCause(err, failed.order.IP)
+	_, a.lastAdvice = remedy.SplitAdvice(err)
+	a.lastAdvice.Text, a.wasDeclined = oneline.Of(a.lastAdvice.Text), outcome.Declined
 
 	// A call that has only written does not show whether the cloud says where the address is, unless the cloud then
 	// wants no request for a while.
@@ -283,6 +288,7 @@ func (a *address) resumeAt(due time.Time) {
 func (a *address) clearFailures() {
 	a.failures, a.failingSince, a.missing = 0, time.Time{}, false
 	a.lastError, a.lastCause = "", view.ErrorCause{}
+	a.lastAdvice, a.wasDeclined = remedy.Advice{}, false
 	a.isUnanswered, a.failsForAll = false, false
 }
 

@@ -11,20 +11,21 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// This file has the remedy of view.NoLeader. Besides the return of a member, there are two ways out of a lost majority,
-// and each continues that remedy: moving or adding the addresses by hand, and `buoy recover`.
+// This file has the remedy of view.NoLeader. Besides the return of a member, there are two ways out of a lost majority:
+// moving or adding the addresses by hand, and `buoy recover`.
 
 // adviseOnNoLeader returns what to do if there is no quorum without the missing voters.
 func (s *Facts) adviseOnNoLeader(missing []string) remedy.Advice {
 	if s.seemsIsolated() {
 		return adviceRepairNetwork
 	}
-	which := view.JoinNames(missing, "and")
-	if needed := s.Raft.Quorum - s.CountAnsweringVoters(); needed == 1 {
-		which = view.JoinNames(missing, "or")
-	}
-	const format = "bring back %s. If the machine is up, and no firewall blocks it, start buoy there: %s"
-	advice := remedy.Advise(format, which, commandStartBuoy)
+	return s.adviseOnNoQuorum(missing, remedy.Advice{})
+}
+
+// adviseOnNoQuorum is adviseOnNoLeader for a node that is not isolated. then is what remains to be done once there is a
+// leader.
+func (s *Facts) adviseOnNoQuorum(missing []string, then remedy.Advice) remedy.Advice {
+	advice := s.joinSteps(". Then ", s.adviseOnReturn(missing), then)
 	isAlone := s.CountAnsweringVoters() == 1
 	if s.Pair { // This node may have no vote.
 		isAlone = s.PartnerOf(s.Self).State == view.StateUnreachable
@@ -33,51 +34,73 @@ func (s *Facts) adviseOnNoLeader(missing []string) remedy.Advice {
 		return advice.Append(". If the others have new addresses like this machine, " +
 			"write them into peers in buoy.yaml here, and restart buoy")
 	}
-	return advice.Append("%s%s", s.adviseOnManualMove(), s.adviseOnRecovery())
+	// The step by hand comes first, unless it may give an address to two machines, or starting a daemon is enough.
+	byHand := s.adviseOnManualMove()
+	isRisky := s.OnOwnNetwork() && (s.mayOtherHaveAddress() || !s.MayLackAddress())
+	if byHand.Text == "" || isRisky || (then.Text == "" && s.canStoppedDaemonsMakeQuorum(missing)) {
+		advice = s.joinSteps(". ", advice, byHand)
+	} else {
+		advice = byHand.Append(". Or %s", advice)
+	}
+	return advice.Append("%s", s.adviseOnRecovery())
+}
+
+// canStoppedDaemonsMakeQuorum reports whether enough of the missing voters have a machine that runs.
+func (s *Facts) canStoppedDaemonsMakeQuorum(missing []string) bool {
+	isSilent := func(name string) bool { return s.OfMember(name).Silence != "" }
+	return len(slices.DeleteFunc(slices.Clone(missing), isSilent)) >= s.Raft.Quorum-s.CountAnsweringVoters()
+}
+
+// adviseOnReturn returns how to get a quorum with the missing voters.
+func (s *Facts) adviseOnReturn(missing []string) remedy.Advice {
+	const format = "bring back %s. If the machine is up, and no firewall blocks it, start buoy there: %s"
+	return remedy.Advise(format, s.nameNeededVoters(missing), commandStartBuoy)
+}
+
+// nameNeededVoters returns the missing voters as part of a sentence, which tells whether one of them is enough.
+func (s *Facts) nameNeededVoters(missing []string) string {
+	if needed := s.Raft.Quorum - s.CountAnsweringVoters(); needed == 1 {
+		return view.JoinNames(missing, "or")
+	}
+	return view.JoinNames(missing, "and")
 }
 
 // adviseOnManualMove returns how to move the addresses whose holders do not serve. It is empty if no member could serve
 // them.
-func (s *Facts) adviseOnManualMove() (advice remedy.Advice) {
+func (s *Facts) adviseOnManualMove() remedy.Advice {
 	if s.OnOwnNetwork() {
 		return s.adviseOnManualAddress()
 	}
-	planned := slices.Clone(s.Addresses)
-	for i, ip := range s.Addresses {
+	stranded := slices.DeleteFunc(slices.Clone(s.Addresses), func(ip view.Address) bool {
 		// A holder that refuses this node is running, and its cluster would undo the move.
-		if holder, isMember := s.Member(ip.Holder); isMember && (!holder.ClientsFail || s.OfMember(holder.ID).Refuses) {
-			continue
-		}
-		target, found := s.findManualTarget(ip, planned)
-		if !found {
-			continue
-		}
-		planned[i].Holder = target.ID
-		advice = advice.Append(". To serve the clients now, point %s at %s in the cloud's console", ip.IP, target.ID)
-		if target.ID == s.Self && s.AssignCommand != "" {
-			advice = advice.Append(", or run: %s", remedy.Commandf("%s %s %s", s.AssignCommand, ip.IP, target.Instance))
-		}
+		holder, isMember := s.Member(ip.Holder)
+		return isMember && (!holder.ClientsFail || s.OfMember(holder.ID).Refuses)
+	})
+	targets := slices.DeleteFunc(s.rankStandbys(view.Address{}), func(m view.Member) bool {
+		return m.ClientsFail || m.State == view.StateFault || m.State == view.StateUnreachable
+	})
+	if advice := s.adviseOnPointing(stranded, targets, s.countRoom()); advice.Text != "" {
+		return remedy.Advise("to serve the clients now, %s", advice)
 	}
-	return advice
+	return remedy.Advice{}
 }
 
-// findManualTarget returns a balancer that answers, serves, and has room for ip beside the planned addresses. It
-// prefers this node.
-func (s *Facts) findManualTarget(ip view.Address, planned []view.Address) (view.Member, bool) {
-	own, _ := s.Own()
-	for _, m := range slices.Concat([]view.Member{own}, s.Members) {
-		held := 0
-		for _, a := range planned {
-			if a.Holder == m.ID && a.IP.Is4() == ip.IP.Is4() {
-				held++
+// describeMovesByHand returns a sentence for each member to which an operator has moved addresses in the cloud.
+func (s *Facts) describeMovesByHand() (sentences []string) {
+	for _, m := range s.Members {
+		var moved []string
+		for _, h := range s.LostHolders {
+			if h.WasGiven && h.Member == m.ID && !slices.Contains(m.Manual, h.IP) {
+				moved = append(moved, h.IP.String())
 			}
 		}
-		hasRoom := s.MaxPerInstance == 0 || held < s.MaxPerInstance
-		if m.ID != "" && m.State != view.StateWitness && !m.CannotServe() && hasRoom {
-			return m, true
+		if len(moved) == 1 {
+			sentences = append(sentences, moved[0]+" has been moved to "+m.ID)
+		} else if len(moved) > 1 {
+			sentences = append(sentences, nameAddresses(moved, "and")+" have been moved to "+m.ID)
 		}
 	}
-	return view.Member{}, false
+	return sentences
 }
 
 // adviseOnManualAddress returns how to add the addresses that no machine is known to have, or what may remain to be
@@ -90,7 +113,7 @@ func (s *Facts) adviseOnManualAddress() remedy.Advice {
 		}
 	}
 	if len(missing) == 0 && slices.ContainsFunc(s.Addresses, s.IsManual) {
-		return remedy.Advise(". If clients do not follow the address, clear its ARP or neighbour entry on the router")
+		return remedy.Advise("if clients do not follow the address, clear its ARP or neighbour entry on the router")
 	}
 	own, _ := s.Own()
 	isUnaddable := func(ip netip.Addr) bool { return s.AddableIPs[ip] == "" }
@@ -101,7 +124,7 @@ func (s *Facts) adviseOnManualAddress() remedy.Advice {
 	if len(missing) == 1 {
 		which = missing[0].String() + ", and then add it"
 	}
-	const format = ". To serve the clients now, make sure that no other machine answers for %s on %s: %s"
+	const format = "to serve the clients now, make sure that no other machine answers for %s on %s: %s"
 	return remedy.Advise(format, which, s.Self, formatAddCommand(missing, s.AddableIPs))
 }
 

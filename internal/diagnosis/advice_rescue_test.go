@@ -40,7 +40,7 @@ func TestHarmlessRescueComesFirst(t *testing.T) {
 	} {
 		want := []string{"sudo systemctl start buoy", "buoy recover"}
 		if tc.assign {
-			want = slices.Insert(want, 1, "buoy assign 203.0.113.10 101")
+			want = slices.Insert(want, 0, "buoy assign 203.0.113.10 101")
 		}
 		if name == "a witness" { // It could serve nobody after a recovery.
 			want = want[:1]

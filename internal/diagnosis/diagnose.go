@@ -27,6 +27,7 @@ func (s *Facts) Complete() {
 		s.Addresses = []view.Address{}
 	}
 	s.nameInterfaces()
+	s.markBlockedMoves()
 	s.Next = s.findSuccessor()
 	if last := s.LastMove(); last != nil {
 		s.LastTransition = new(s.newTransition(*last))
@@ -69,12 +70,15 @@ func (s *Facts) Diagnose() {
 	if s.Next == nil && s.Raft.Leader != "" {
 		found = append(found, s.noSpareFindings()...)
 	}
+	for i, f := range found {
+		m, _ := s.Member(f.Member)
+		found[i].IsUncertain = f.IsUncertain && (s.Holds(m) || f.Member == "") // A standby has no clients.
+	}
+	s.explainOutages(found)
 	if s.hasNoNetwork() {
 		found = s.addNoNetwork(found)
 	}
 	for i, f := range found {
-		m, _ := s.Member(f.Member)
-		f.IsUncertain = f.IsUncertain && (s.Holds(m) || f.Member == "") // A standby has no clients.
 		found[i] = adaptToDemo(s.Status, f)
 	}
 	setProblems(&s.Status, found)
@@ -139,6 +143,7 @@ func setProblems(status *view.Status, found []view.Finding) {
 	if len(found) > 0 {
 		status.Health = found[0].Health
 	}
+	dropRemovalsInOutage(status)
 }
 
 // isDemo reports whether status is that of `buoy demo`. The name alone is not enough, because a real cluster may have

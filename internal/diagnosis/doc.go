@@ -10,5 +10,6 @@
 //   - facts*.go define the facts, and add those of each source.
 //   - diagnose.go calls each maker of findings, and sorts the result.
 //   - findings_*.go make the findings, with one file for each topic.
-//   - advice*.go have the remedies that several topics share, and those that are long.
+//   - advice*.go have the remedies that several topics share, and those that are long. advice_outage*.go say
+//     why an address has not moved, and what ends the outage.
 package diagnosis

@@ -30,6 +30,8 @@ type Facts struct {
 	Reason fsm.Reason
 	// MaxPerInstance is how many addresses of one family a machine can have; 0 means any number.
 	MaxPerInstance int
+	// Spread says that the addresses move independently of each other.
+	Spread bool
 
 	// Successors are the members that would get the first address if its holder failed now, best first; empty without a
 	// leader. Rival and WhyFirst explain their order, as in placement.Succession.
@@ -127,9 +129,12 @@ type AddressFacts struct {
 	// FormerMember is the name that the Instance had as a member, if the leader has found the address at a member that
 	// was removed.
 	FormerMember string
-	// Error is why the holder could not be confirmed; "" if it was. ErrorCause is its cause.
-	Error      string
-	ErrorCause view.ErrorCause
+	// Error is why the holder could not be confirmed; "" if it was. ErrorCause is its cause, and ErrorAdvice its
+	// remedy, if it has one. IsDeclined says that the cloud has answered, and declined the claim.
+	Error       string
+	ErrorCause  view.ErrorCause
+	ErrorAdvice remedy.Advice
+	IsDeclined  bool
 	// MayHaveMoved says that the cloud has accepted a move of the address, and has then failed to say where the address
 	// is.
 	MayHaveMoved bool
@@ -143,6 +148,8 @@ type AddressFacts struct {
 	lastHolder *string
 	// reach says whether the clients of the address reach the balancers.
 	reach placement.Reach
+	// refused is as in placement.Address.
+	refused map[string]time.Time
 }
 
 // OfMember returns the facts about the member with this name. They are zero if there is no such member.

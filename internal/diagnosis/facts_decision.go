@@ -64,6 +64,19 @@ func (s *Facts) AddWaits(placements []placement.Placement) {
 	}
 }
 
+// markBlockedMoves sets IsBlocked in each wait and each move that cannot end with the arrival of the address.
+func (s *Facts) markBlockedMoves() {
+	canNoneWrite := s.canNoMemberWrite()
+	for _, ip := range s.Addresses {
+		if ip.Wait != nil {
+			ip.Wait.IsBlocked = canNoneWrite || ip.CannotMove || s.Paused != nil
+		}
+		if ip.Moving != nil {
+			ip.Moving.IsBlocked = (canNoneWrite || ip.CannotMove) && !s.OfAddress(ip.IP).MayHaveMoved
+		}
+	}
+}
+
 // roundUp returns the first full second that is not before t, so that the status does not change with each step.
 func roundUp(t time.Time) time.Time { return t.Add(time.Second - 1).Truncate(time.Second) }
 
@@ -72,6 +85,7 @@ func roundUp(t time.Time) time.Time { return t.Add(time.Second - 1).Truncate(tim
 func (s *Facts) AddReach(addresses []placement.Address) {
 	for i, a := range addresses {
 		ip := &s.Addresses[i]
+		s.EditAddress(ip.IP).refused = a.Refused
 		switch {
 		case !s.OfAddress(ip.IP).FollowsHint():
 			s.EditAddress(ip.IP).reach = a.Reach

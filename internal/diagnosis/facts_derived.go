@@ -71,6 +71,8 @@ func (s *Facts) findSuccessor() *view.Successor {
 	switch {
 	case s.Paused != nil:
 		obstacle = ". It does not take over during the pause"
+	case s.canNoMemberWrite():
+		obstacle = ". It cannot take over while no balancer can write to the cloud"
 	case first.ID == s.Raft.Leader:
 		// It goes without saying that the successor needs its own daemon.
 	case s.Pair && !first.Voter, s.Raft.Tolerates == 0 && !s.Pair:

@@ -30,6 +30,7 @@ func (s *Facts) AdoptLeadersView(leaders view.Status) view.Diagnosis {
 			addWarning(&shown, f)
 		}
 	}
+	dropRemovalsInOutage(&shown.Status) // The leader may run an older release.
 	// The leader may not know yet that this node has been restarted, or that it is back.
 	selfThere, _ := shown.Own()
 	if m, _ := s.Own(); m.CatchingUp || selfThere.State == view.StateUnreachable {

@@ -53,13 +53,10 @@ func (s *Facts) unheldFinding(ip view.Address) view.Finding {
 	f := view.NewFinding(view.Unheld, fmt.Sprintf("%s is held by %s", ip.IP, ip.HolderText())).At(ip.IP)
 	f.IsUncertain = ip.Instance != "" || ip.VerifiedAt == nil // A machine outside the cluster may serve the clients.
 	f.IsUncertain = f.IsUncertain || s.OfAddress(ip.IP).MayHaveMoved
-	switch {
-	case s.Paused != nil:
-		return f.Advise("let buoy claim it: %s", commandResume)
-	case !slices.ContainsFunc(s.Members, func(m view.Member) bool { return m.Eligible }):
+	if !slices.ContainsFunc(s.Members, func(m view.Member) bool { return m.Eligible }) {
 		return f.WithAdvice(adviceRepairAnyBalancer)
 	}
-	return f.AddSentence("buoy is trying to claim it")
+	return f
 }
 
 // addressFindings returns the warnings about addresses that cannot be verified, or that something else keeps moving

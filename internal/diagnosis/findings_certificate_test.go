@@ -16,7 +16,7 @@ func TestExpiredCertificateOfTheHolder(t *testing.T) {
 	if s.Health != view.HealthDegraded || !strings.HasPrefix(s.Verdict(), "Clients may not be served") || len(s.Problems) != 2 {
 		t.Fatalf("%s, %s: %+v", s.Health, s.Verdict(), s.Problems)
 	}
-	for _, want := range []string{"the certificate of www.example.com", "CDN", "lb2 could serve", "renew it", "buoy transfer lb2"} {
+	for _, want := range []string{"the certificate of www.example.com", "CDN", "lb2 could serve", "Renew it", "buoy transfer lb2"} {
 		if f := s.Problems[0]; f.Code != view.Certificate || f.Member != "lb1" || !strings.Contains(f.Text, want) {
 			t.Errorf("want %q about lb1: %+v", want, f)
 		}

@@ -94,7 +94,9 @@ func (s *Facts) findCauseOfFault(m view.Member) view.Finding {
 	failed := facts.Report.WorstCheck()
 	switch {
 	case m.State == view.StateUnreachable:
-		return s.UnansweredFinding(m.ID)
+		f := s.UnansweredFinding(m.ID)
+		f.Outlook = nil // What the next fault would cost does not matter while clients fail.
+		return f.WithAdvice(f.Advice())
 	case facts.hang != nil:
 		return DescribeCheck(m.ID, *facts.hang)
 	case !failed.Fault && explanations[failed.Cause].topic == "": // The bridge notices a fault before the check does.

@@ -74,7 +74,8 @@ func TestCauseReplacesSymptom(t *testing.T) {
 		s.Findings = append(s.Findings, view.NewFinding(view.PortsChanged, "other ports on "+m.ID).Advise("run %s", remedy.Setup).About(m.ID))
 	}
 	s.Complete()
-	want := []string{"other ports on lb1. No other member can take the address", "other ports on lb2", "other ports on lb3"}
+	const first = "other ports on lb1. No other member can take the address: other ports on lb2, and other ports on lb3"
+	want := []string{first, "other ports on lb2", "other ports on lb3"}
 	if s.Health != view.HealthDegraded || !slices.EqualFunc(s.Problems, want, func(f view.Finding, fact string) bool { return f.Fact() == fact }) {
 		t.Errorf("%s, %q", s.Health, texts(s.Problems))
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -22,12 +21,8 @@ func (s *Facts) cannotWriteFindings(m view.Member) []view.Finding {
 	if m.AwaitsAddress {
 		return s.awaitedAddressFindings(m)
 	}
-	canWrite := func(other view.Member) bool {
-		return other.Role == fsm.RoleBalancer && other.State != view.StateUnreachable &&
-			s.OfMember(other.ID).Report.ClaimFault == ""
-	}
 	// Only a leader knows about the others. On an own network, no member can act for another.
-	canNone := s.Raft.Leader != "" && !s.OnOwnNetwork() && !slices.ContainsFunc(s.Members, canWrite)
+	canNone := s.Raft.Leader != "" && !s.OnOwnNetwork() && !s.canAnyMemberWrite()
 	format := "{subject} cannot write to the cloud"
 	if s.OnOwnNetwork() {
 		format = "{subject} cannot take the address"

@@ -106,26 +106,35 @@ func (s *Facts) clusterSizeFindings() (found []view.Finding) {
 // noSpareFindings returns why no member could take over from the holder. It returns nil if the reason has a warning of
 // its own.
 func (s *Facts) noSpareFindings() []view.Finding {
-	var drained []string
-	for _, m := range s.Members {
-		if len(s.Addresses) == 0 || s.Addresses[0].Moving != nil || m.ID == s.Addresses[0].Holder {
-			continue
-		}
-		if m.State == view.StateDrained {
-			drained = append(drained, m.ID)
-		}
-	}
 	switch {
-	case len(drained) > 0:
-		const advice = "when the maintenance is over, undrain %s there: %s"
+	case len(s.nameDrainedStandbys()) > 0:
 		f := view.NewFinding(view.NoSpare, "no other member can take over the address")
-		return []view.Finding{f.Advise(advice, strings.Join(drained, " or "), view.CommandUndrain)}
+		return []view.Finding{f.WithAdvice(s.adviseOnUndrain("when the maintenance is over, "))}
 	case s.HasFullStandby && s.Addresses[0].Moving == nil:
 		const format = "no other member can take over %s, because each has as many addresses as its machine can have"
 		fact := fmt.Sprintf(format, s.Addresses[0].IP)
 		return []view.Finding{view.NewFinding(view.NoSpare, fact).Advise("add a balancer")}
 	}
 	return nil
+}
+
+// nameDrainedStandbys returns the drained members other than the holder, unless the address is moving.
+func (s *Facts) nameDrainedStandbys() (names []string) {
+	if len(s.Addresses) == 0 || s.Addresses[0].Moving != nil {
+		return nil
+	}
+	for _, m := range s.Members {
+		if m.State == view.StateDrained && m.ID != s.Addresses[0].Holder {
+			names = append(names, m.ID)
+		}
+	}
+	return names
+}
+
+// adviseOnUndrain returns how to put a drained standby into service again. when begins the sentence.
+func (s *Facts) adviseOnUndrain(when string) remedy.Advice {
+	names := strings.Join(s.nameDrainedStandbys(), " or ")
+	return remedy.Advise("%sundrain %s there: %s", when, names, view.CommandUndrain)
 }
 
 // pausedFinding returns what the pause means for the address, and how to end it.

@@ -33,11 +33,14 @@ func DescribeSilentMember(status view.Status, member string) view.Finding {
 	return adviseOnLostMember(status, newSilentMemberFinding(member, m.Off), m)
 }
 
+// causeStopped is the view.Cause of the finding about a member that was shut down cleanly.
+const causeStopped view.Cause = "stopped"
+
 // newSilentMemberFinding returns the warning that member does not answer. isOff says that it was shut down cleanly.
 func newSilentMemberFinding(member string, isOff bool) view.Finding {
 	if isOff {
-		return view.NewSharedFinding(view.Unanswered, member, "buoy has been stopped on {subject}").Because("stopped").
-			Advise("boot the machine if it is off, or start buoy there: %s", commandStartBuoy)
+		return view.NewSharedFinding(view.Unanswered, member, "buoy has been stopped on {subject}").
+			Because(causeStopped).Advise("boot the machine if it is off, or start buoy there: %s", commandStartBuoy)
 	}
 	const advice = "check that the machine is up, and reachable on the private network. If so, start buoy there: %s"
 	return view.NewSharedFinding(view.Unanswered, member, "{subject} [does|do] not answer").

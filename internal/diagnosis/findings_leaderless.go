@@ -153,10 +153,8 @@ func (s *Facts) addLeaderlessOutlook(f view.Finding) view.Finding {
 		if holder, _ := s.Member(ip.Holder); holder.ClientsFail || s.OfAddress(ip.IP).Verdict.ClientsGetErrors() {
 			f = f.WithHealth(view.HealthDegraded).At(ip.IP)
 		}
-		if s.wasMovedByHand(ip) && !s.IsManual(ip) {
-			f = f.AddSentence("%s has been moved to %s", ip.IP, ip.Holder)
-		}
 	}
+	f = addSentences(f, s.describeMovesByHand()...)
 	if s.seemsIsolated() {
 		return f.AddSentence("The holder still accepts connections from outside")
 	}
@@ -167,7 +165,7 @@ func (s *Facts) addLeaderlessOutlook(f view.Finding) view.Finding {
 func (s *Facts) describeUnkeptAddresses() string {
 	which := "the address"
 	if unkept := s.ListUnkeptAddresses(); len(unkept) < len(s.Addresses) {
-		which = view.JoinNames(unkept, "or")
+		which = nameAddresses(unkept, "or")
 	}
 	if s.mayOtherHaveAddress() {
 		return fmt.Sprintf("%s does not have %s, and cannot tell whether one of the others has it", s.Self, which)

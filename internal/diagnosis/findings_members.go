@@ -38,12 +38,7 @@ func (s *Facts) daemonAndBridgeFindings(m view.Member) (found []view.Finding) {
 			Advise("wait for that before you stop another member"))
 	}
 	if m.Reason != "" && m.Drain == nil && m.State != view.StateWitness && facts.Report.Health != fsm.HealthFault {
-		f := s.ineligibleFinding(m).About(m.ID)
-		if facts.ReasonCode == fsm.ReasonClaimFault && facts.Report.ClaimRemedy != "" {
-			add(f.AdviseOnSubject("on {subject}, %s", facts.claimAdvice()))
-		} else {
-			add(f.Advise("if that lasts, find the cause there: %s", remedy.Doctor))
-		}
+		add(s.adviseOnIneligible(m))
 	}
 	if s.isBridged(m) {
 		add(s.findCauseOfFault(m).WithCode(view.Bridged).AddSentence("%s", describeBridge(m)))
@@ -52,6 +47,15 @@ func (s *Facts) daemonAndBridgeFindings(m view.Member) (found []view.Finding) {
 		add(s.dampedFinding(m))
 	}
 	return found
+}
+
+// adviseOnIneligible returns the Reason of m as a finding with a remedy.
+func (s *Facts) adviseOnIneligible(m view.Member) view.Finding {
+	f, facts := s.ineligibleFinding(m).About(m.ID), s.OfMember(m.ID)
+	if facts.ReasonCode == fsm.ReasonClaimFault && facts.Report.ClaimRemedy != "" {
+		return f.AdviseOnSubject("on {subject}, %s", facts.claimAdvice())
+	}
+	return f.Advise("if that lasts, find the cause there: %s", remedy.Doctor)
 }
 
 // ineligibleFormats has the reasons that several members may have at a time, worded for a list of members.
@@ -90,6 +94,9 @@ func (s *Facts) dampedFinding(m view.Member) view.Finding {
 	f := view.NewSharedFinding(view.Damped, m.ID, format, s.describeEndOfDamping()).Advise("this needs no action")
 	if i := slices.IndexFunc(s.Addresses, view.Address.IsWaitingForDamped); i >= 0 {
 		ip := s.Addresses[i]
+		if ip.Wait.IsBlocked {
+			return f
+		}
 		f = f.Advise("the address returns to %s at %s", ip.Wait.Member, ip.Wait.Until.Local().Format(time.TimeOnly))
 		return s.offerTransfer(f, ip, ip.Wait.Member)
 	}
@@ -98,6 +105,16 @@ func (s *Facts) dampedFinding(m view.Member) view.Finding {
 		return f.Advise("to end that now, without a move: %s", transfer)
 	}
 	return f
+}
+
+// offerTransfer returns f with the command that moves ip to target now. It returns f unchanged if that command would be
+// refused, or would cost most of the clients that are served.
+func (s *Facts) offerTransfer(f view.Finding, ip view.Address, target string) view.Finding {
+	verdict := s.OfAddress(ip.IP).Verdict
+	if verdict.NoTarget || slices.Contains(verdict.FailingTargets, target) {
+		return f
+	}
+	return f.WithAdvice(f.Advice().Append(". To move the address now: %s", s.FormatTransferCommand(ip, target)))
 }
 
 // describeEndOfDamping returns when no member is damped any more. All damped members get the same time, so that their

@@ -105,10 +105,6 @@ func (s *Facts) explainSilentHolder(f view.Finding, holder view.Member) view.Fin
 	}
 	f = f.AddSentence("buoy cannot tell whether it still serves its clients").Advise("try the site from outside")
 	f.IsUncertain = true
-	if partner := s.PartnerOf(holder.ID); partner.Eligible {
-		transfer := remedy.Commandf("sudo buoy transfer %s", partner.ID)
-		return f.WithAdvice(f.Advice().Append(". If it is down, move the address: %s", transfer))
-	}
 	return f
 }
 

@@ -44,7 +44,7 @@ func (s *Facts) reachabilityFindings() (found []view.Finding) {
 				Because("suspected").
 				AddSentence("buoy cannot tell yet whether clients are blocked, or only its own probes")
 			f.IsUncertain = true
-			found = append(found, s.offerTransfer(f.Advise("try the site from outside").At(ip.IP), ip, ""))
+			found = append(found, f.Advise("try the site from outside").At(ip.IP))
 		}
 	}
 	return found

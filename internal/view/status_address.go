@@ -80,6 +80,8 @@ type Address struct {
 type Moving struct {
 	To    string    `json:"to"`
 	Since time.Time `json:"since"`
+	// IsBlocked says that no member can write to the cloud, so that the move makes no progress.
+	IsBlocked bool `json:"blocked,omitempty"`
 }
 
 // Pin says that an operator's transfer overrules the priorities for an address. Instead is the member that the priorities
@@ -99,6 +101,9 @@ type Wait struct {
 	Interface string `json:"interface,omitempty"`
 	// Until is when the wait ends at the latest, unless something new happens. It is null if the wait ends with an event.
 	Until *time.Time `json:"until"`
+	// IsBlocked says that the address will not move at the end of the wait, because of a pause, or because no member
+	// can write to the cloud.
+	IsBlocked bool `json:"blocked,omitempty"`
 }
 
 // MissingClients says that an address on an own network had regular clients before a move, and that no client has

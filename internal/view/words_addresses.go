@@ -45,11 +45,11 @@ func (s Status) DescribePlace(ip Address) string {
 		return fmt.Sprintf("%s is on %s", ip.IP, s.DescribeMachines(ip, ""))
 	case ip.State == AddressLost:
 		return ip.String()
-	case ip.IsOnlyLastSeen() && ip.Moving != nil:
+	case ip.IsOnlyLastSeen() && ip.Moving != nil && !ip.Moving.IsBlocked:
 		return fmt.Sprintf("%s, and is to move to %s", ip.describeLastSeen(), ip.Moving.To)
 	case ip.IsOnlyLastSeen():
 		return ip.describeLastSeen()
-	case isMember && ip.Moving != nil && ip.Moving.To != holder.ID:
+	case isMember && ip.Moving != nil && ip.Moving.To != holder.ID && !ip.Moving.IsBlocked:
 		return fmt.Sprintf("%s is moving from %s to %s", ip.IP, holder.ID, ip.Moving.To)
 	case isMember:
 		return fmt.Sprintf("%s is on %s", ip.IP, holder.ID)

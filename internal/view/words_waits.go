@@ -50,6 +50,13 @@ func (s Status) DescribeWait(ip Address) string {
 		const sentence = "The addresses stay on %s until %s has a steady carrier on %s"
 		return fmt.Sprintf(sentence, ip.Holder, w.Member, w.Interface)
 	}
+	if w.IsBlocked && (w.Until != nil || w.Code == fsm.ReasonStandbysFail || w.Code == fsm.ReasonMayServe) {
+		obstacle := "while no member can write to the cloud"
+		if s.Paused != nil {
+			obstacle = "during the pause"
+		}
+		return s.Capitalize(w.Reason) + ". In any case, the address cannot move " + obstacle
+	}
 	if w.Until != nil {
 		when = "at " + w.Until.Local().Format(time.TimeOnly)
 	}
@@ -64,7 +71,7 @@ func (s Status) DescribeWait(ip Address) string {
 // ExplainStay returns what keeps ip at its holder: an operator's transfer, or a wait that no finding has explained.
 func (s Status) ExplainStay(ip Address) []Line {
 	isExplained := slices.ContainsFunc(s.Problems, func(f Finding) bool {
-		return (f.Address == ip.IP && f.Health == HealthDegraded) || (f.Code == Damped && ip.IsWaitingForDamped())
+		return (f.Address == ip.IP && f.MayHarmClients()) || (f.Code == Damped && ip.IsWaitingForDamped())
 	})
 	switch {
 	case ip.Pinned != nil && ip.Wait != nil && ip.Wait.Member == ip.Pinned.Instead && ip.Wait.Code != fsm.ReasonExcused:

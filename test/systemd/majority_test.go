@@ -82,7 +82,7 @@ func TestLossesOfTheMajorityAndRecover(t *testing.T) {
 func TestLossesOfTheMajorityAndAssign(t *testing.T) {
 	s := newLossScene(t, false)
 	survivor, lost, offered := s.loseMajority()
-	survivor.runInTerminal(offered[1])
+	survivor.runInTerminal(offered[0])
 	s.awaitServedBy(survivor.name)
 	c := startPollingClient(t, s.deliver)
 	survivor.awaitFirstWarning("has been moved to " + survivor.name)
