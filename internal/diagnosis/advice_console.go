@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -19,7 +18,7 @@ func nameAddresses(addresses []string, conjunction string) string {
 	if len(addresses) <= maxNamedAddresses {
 		return view.JoinNames(addresses, conjunction)
 	}
-	return fmt.Sprintf("%s %s %d other addresses", addresses[0], conjunction, len(addresses)-1)
+	return view.NameAddresses(addresses, conjunction)
 }
 
 // room counts the addresses of each machine, if the cloud limits their number.

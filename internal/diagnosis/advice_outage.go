@@ -89,7 +89,7 @@ func (o *outage) isAboutHolder(f view.Finding) bool {
 	case view.Certificate:
 		return f.IsRedCertificate()
 	case view.Unheld:
-		return f.Cause == "" && f.Address.IsValid()
+		return (f.Cause == "" || f.Cause == view.CauseFormerMember) && f.Address.IsValid()
 	case view.Unanswered, view.PubliclyUnreachable, view.Stalls, view.FailedCheck:
 		return f.IsUncertain && f.Member != "" && !o.hasRedFinding[f.Member] && o.Raft.Leader != ""
 	default:

@@ -126,8 +126,8 @@ type AddressFacts struct {
 	Unverifiable bool
 	// HeldByKeepalived says that keepalived has put the address on the holder's interface, and buoy has not claimed it.
 	HeldByKeepalived bool
-	// FormerMember is the name that the Instance had as a member, if the leader has found the address at a member that
-	// was removed.
+	// FormerMember is the name that the Instance had as a member, if the leader knows that the address is at a member
+	// that was removed.
 	FormerMember string
 	// Error is why the holder could not be confirmed; "" if it was. ErrorCause is its cause, and ErrorAdvice its
 	// remedy, if it has one. IsDeclined says that the cloud has answered, and declined the claim.

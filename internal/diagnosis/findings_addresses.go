@@ -53,6 +53,9 @@ func (s *Facts) unheldFinding(ip view.Address) view.Finding {
 	f := view.NewFinding(view.Unheld, fmt.Sprintf("%s is held by %s", ip.IP, ip.HolderText())).At(ip.IP)
 	f.IsUncertain = ip.Instance != "" || ip.VerifiedAt == nil // A machine outside the cluster may serve the clients.
 	f.IsUncertain = f.IsUncertain || s.OfAddress(ip.IP).MayHaveMoved
+	if s.OfAddress(ip.IP).FormerMember != "" {
+		f = f.Because(view.CauseFormerMember)
+	}
 	if !slices.ContainsFunc(s.Members, func(m view.Member) bool { return m.Eligible }) {
 		return f.WithAdvice(adviceRepairAnyBalancer)
 	}

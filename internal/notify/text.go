@@ -36,6 +36,9 @@ func (id Identity) composeText(a alert, what string) string {
 // explainEvent returns the lines that say what has happened, why, and what to do.
 func (a alert) explainEvent(what string) []string {
 	event, causes := a.status.FormatSentence(what), a.selectCauses()
+	if a.event.Subject != "" && strings.HasPrefix(what, a.event.Subject) { // It may be a former member.
+		event = what + "."
+	}
 	if len(causes) == 0 {
 		lines := []string{event}
 		if reason := oneline.Of(a.event.Reason); !a.over && reason != "" && !strings.Contains(what, reason) {

@@ -3,6 +3,8 @@ package view
 import (
 	"net/netip"
 	"slices"
+
+	"github.com/buoy-lb/buoy/internal/remedy"
 )
 
 // This file has all answers to the question whether clients are served. Each reads JudgeClients. The first line of the
@@ -32,7 +34,9 @@ func (s Diagnosis) ListOutageProblems() []OutageProblem {
 		problems = append(problems, s.newOutageProblem(*cause.Finding, cause.Outcome.isOutage()))
 	}
 	addDoubt := func(code Code, fact string) {
-		problems = append(problems, s.newOutageProblem(NewFinding(code, fact), false))
+		const advice = "try the site. If it is down, see what another member knows: %s"
+		f := NewFinding(code, fact).Advise(advice, remedy.Command("sudo buoy status"))
+		problems = append(problems, s.newOutageProblem(f, false))
 	}
 	switch {
 	case slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == OwnView }):

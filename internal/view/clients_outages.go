@@ -37,6 +37,9 @@ func (s Status) newOutageProblem(f Finding, isCertain bool) OutageProblem {
 	if f.Code == NoLeader || f.Code == NoNetwork { // The members notice the same fault in different ways.
 		cause = OutageCause{Code: NoLeader}
 	}
+	if f.Cause == CauseFormerMember { // The removal of a lost holder changes nothing for its clients.
+		cause = OutageCause{Code: HolderDown, Address: f.Address}
+	}
 	if len(s.Addresses) == 1 {
 		cause.Address = s.Addresses[0].IP
 	}
@@ -63,8 +66,9 @@ func (s Status) mayDoubtStand(f Finding) bool {
 	case HolderDown, NoServer:
 		isThere := func(ip Address) bool { return ip.Moving == nil && !ip.IsOnlyLastSeen() }
 		return member.State != StateUnreachable && s.HasAddress(f.Address, isThere)
-	case Unheld: // A machine outside the cluster has the address.
-		return s.HasAddress(f.Address, func(ip Address) bool { return ip.Instance != "" && ip.Holder == "" })
+	case Unheld:
+		isAtStranger := func(ip Address) bool { return ip.Instance != "" && ip.Holder == "" }
+		return f.Cause != CauseFormerMember && s.HasAddress(f.Address, isAtStranger)
 	default:
 		return false
 	}

@@ -18,6 +18,9 @@ const CauseSilentMachine Cause = "silent machine"
 // that address.
 const CauseHolderDrained Cause = "holder drained"
 
+// CauseFormerMember is the Cause of the finding that an address is still at a member that has been removed.
+const CauseFormerMember Cause = "former member"
+
 // CauseNoAddress returns the key for the error that the cloud does not know ip.
 func CauseNoAddress(ip netip.Addr) Cause { return Cause("no address " + ip.String()) }
 

@@ -176,14 +176,14 @@ func (s Status) FindConfirmedHolder() (holder string, held []netip.Addr) {
 }
 
 // NameAddresses returns the first of the addresses and the number of the others, as part of a sentence.
-func NameAddresses(addresses []netip.Addr, conjunction string) string {
+func NameAddresses[T netip.Addr | string](addresses []T, conjunction string) string {
 	switch len(addresses) {
 	case 0:
 		return "the address"
 	case 1:
-		return addresses[0].String()
+		return fmt.Sprint(addresses[0])
 	case 2:
-		return fmt.Sprintf("%s %s 1 other address", addresses[0], conjunction)
+		return fmt.Sprintf("%v %s 1 other address", addresses[0], conjunction)
 	}
-	return fmt.Sprintf("%s %s %d other addresses", addresses[0], conjunction, len(addresses)-1)
+	return fmt.Sprintf("%v %s %d other addresses", addresses[0], conjunction, len(addresses)-1)
 }

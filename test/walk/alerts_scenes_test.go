@@ -29,7 +29,9 @@ func (s shape) withTwelveAddresses(p provider) shape {
 	return s
 }
 
-var smallAndLarge = []shape{threeRanked, threeRanked.withTwelveAddresses(hetzner), threeRanked.withTwelveAddresses(layer2)}
+var smallAndLarge = []shape{
+	threeRanked, threeRanked.withTwelveAddresses(hetzner), threeRanked.withTwelveAddresses(layer2),
+}
 
 var alertScenes = []alertScene{
 	{"a transfer", smallAndLarge, func(s *site) {
@@ -143,15 +145,12 @@ func TestCommandsDoNotRestartTheLengthOfAnOutage(t *testing.T) {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			withSite(t, threeRanked.withAlerts(), func(s *site) {
-				// A leader that outlives the holder knows at which machine the address is.
-				s.lb(1).setFaults(func(f *faults) { f.badToken = true })
-				s.advance(2 * time.Minute)
 				mails := s.collectMails(func(s *site) {
 					s.setAllTokens(false)
 					s.lb(1).powerOff()
 					s.advance(30 * time.Second)
 					if kind == fsm.RequestRemove {
-						s.must(s.sendRequest(fsm.Request{Kind: kind, Member: s.lb(1).member.ID}))
+						s.must(s.sendRequest(fsm.Request{Kind: kind, Member: s.lb(1).member.ID, Force: true}))
 					} else {
 						s.mustRequest(kind, s.lb(1))
 					}
@@ -162,12 +161,10 @@ func TestCommandsDoNotRestartTheLengthOfAnOutage(t *testing.T) {
 					}
 				})
 				critical := slices.DeleteFunc(mails, func(m mail) bool { return !m.hasSeverity(view.SeverityCritical) })
-				outage := downtime{from: critical[0].at, to: critical[0].at.Add(90 * time.Second)}
-				last := critical[len(critical)-1]
-				last.at = outage.to
-				if !outage.isMeasuredBy(last) {
-					s.failf("the last critical mail does not give the length:%v", story{mails: critical})
-				}
+				s.wantTitles(critical, []string{
+					"critical: clients may not be served: lb1 does not answer",
+					`critical: clients are served, after 1m(2[89]|[34]\d)s of doubt`,
+				})
 			})
 		})
 	}
