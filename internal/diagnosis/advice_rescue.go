@@ -74,7 +74,7 @@ func (s *Facts) adviseOnManualMove() remedy.Advice {
 	stranded := slices.DeleteFunc(slices.Clone(s.Addresses), func(ip view.Address) bool {
 		// A holder that refuses this node is running, and its cluster would undo the move.
 		holder, isMember := s.Member(ip.Holder)
-		return isMember && (!holder.ClientsFail || s.OfMember(holder.ID).Refuses)
+		return isMember && (ip.IsReached || !holder.ClientsFail || s.OfMember(holder.ID).Refuses)
 	})
 	targets := slices.DeleteFunc(s.rankStandbys(view.Address{}), func(m view.Member) bool {
 		return m.ClientsFail || m.State == view.StateFault || m.State == view.StateUnreachable

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -49,6 +50,9 @@ func (s *Facts) AddLostHolders(all []view.LostHolder) {
 	for _, h := range all {
 		m := slices.IndexFunc(s.Members, func(m view.Member) bool { return m.ID == h.Member })
 		a := slices.IndexFunc(s.Addresses, func(a view.Address) bool { return a.IP == h.IP })
+		if h.Member == "" && h.Accepts && a >= 0 {
+			s.noteReached(&s.Addresses[a])
+		}
 		if m < 0 || a < 0 {
 			continue
 		}
@@ -78,13 +82,48 @@ func (s *Facts) AddLostHolders(all []view.LostHolder) {
 	}
 }
 
+// noteReached records that ip accepts connections, on whichever machine. That does not count if a member that answers
+// has ip, or has a leader, because that member knows more.
+func (s *Facts) noteReached(ip *view.Address) {
+	holder, isMember := s.Member(ip.Holder)
+	hasLeftHolder := s.OnOwnNetwork() || slices.Contains(ip.NotOn, holder.ID)
+	mayBeOnSilentMember := holder.State == view.StateUnreachable || hasLeftHolder
+	if isMember && mayBeOnSilentMember && !ip.Kept && len(ip.SeenOn) == 0 && s.Others == nil {
+		ip.IsReached = true
+		s.LostHolders = append(s.LostHolders, view.LostHolder{IP: ip.IP, Accepts: true})
+	}
+}
+
+// ListClientPorts returns the ports at which the clients of the holders connect, according to the holders' reports. The
+// ports that are most likely to be open to the members come first.
+func (s *Facts) ListClientPorts() (ports []uint16) {
+	var watched, others []uint16
+	for _, m := range s.Members {
+		if report := s.OfMember(m.ID).Report; s.Holds(m) {
+			watched = slices.Concat(watched, cmp.Or(report.Outside, &fsm.Outside{}).Ports, report.BusyPorts)
+			others = slices.Concat(others, report.Ports, cmp.Or(report.ClientPorts, &fsm.ClientPorts{}).Default)
+			if report.Service != nil { // With `outside: false`, only these show a port that is bound to a floating IP.
+				for _, binds := range report.Service.Binds.Ports {
+					watched = append(watched, binds.Port)
+				}
+			}
+		}
+	}
+	for _, port := range slices.Concat(watched, others) {
+		if !slices.Contains(ports, port) {
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
 // UseHints lets the members' hints say where each address is for which AddLostHolders has got no holder. Call it
 // before Diagnose, unless an election is in progress or Others is set: a hint lags behind a move, so a log that is up
 // to date knows better.
 func (s *Facts) UseHints() {
 	for i := range s.Addresses {
 		ip := &s.Addresses[i]
-		if slices.ContainsFunc(s.LostHolders, func(h view.LostHolder) bool { return h.IP == ip.IP }) {
+		if slices.ContainsFunc(s.LostHolders, func(h view.LostHolder) bool { return h.IP == ip.IP && h.Member != "" }) {
 			continue
 		}
 		if len(ip.SeenOn) == 1 || s.IsDuplicate(*ip) {
@@ -117,7 +156,9 @@ func (s *Facts) wasMovedByHand(ip view.Address) bool {
 
 // hasConfirmedHolder reports whether this node has learned who has the addresses since it lost its leader. Otherwise
 // another member may have taken them.
-func (s *Facts) hasConfirmedHolder() bool { return s.HoldsAlone || len(s.LostHolders) > 0 }
+func (s *Facts) hasConfirmedHolder() bool {
+	return s.HoldsAlone || slices.ContainsFunc(s.LostHolders, func(h view.LostHolder) bool { return h.Member != "" })
+}
 
 // MayBeKeptElsewhere reports whether it is worth asking the segment who has the addresses: another member may keep
 // them, and this node keeps none. Or this node has an address by hand, which the others may have claimed too.

@@ -88,7 +88,7 @@ func (s *Facts) addressFindings() (found []view.Finding) {
 // balancer whose metadata is not known. An operator may have moved the address to a machine that has died since.
 func (s *Facts) departedAddressFindings() (found []view.Finding) {
 	for _, ip := range s.Addresses {
-		if !ip.IsOnlyLastSeen() || len(ip.SeenOn) > 0 || !slices.Contains(ip.NotOn, ip.Holder) {
+		if !ip.IsOnlyLastSeen() || ip.IsReached || len(ip.SeenOn) > 0 || !slices.Contains(ip.NotOn, ip.Holder) {
 			continue
 		}
 		var unknown []string

@@ -25,7 +25,7 @@ func (s *Facts) leaderlessClientFindings() (found []view.Finding) {
 	for _, ip := range s.Addresses {
 		holder, isMember := s.Member(ip.Holder)
 		f, clientsFail := s.clientsFinding(ip, holder)
-		if clientsFail && isMember && holder.State != view.StateUnreachable {
+		if clientsFail && isMember && holder.State != view.StateUnreachable && !ip.IsReached {
 			f.IsUncertain = f.IsUncertain || s.mayHaveMissedRepair(ip, holder)
 			found = append(found, f)
 		}
@@ -150,7 +150,8 @@ func (s *Facts) addLeaderlessOutlook(f view.Finding) view.Finding {
 		f.Health = view.HealthDegraded
 	}
 	for _, ip := range s.Addresses {
-		if holder, _ := s.Member(ip.Holder); holder.ClientsFail || s.OfAddress(ip.IP).Verdict.ClientsGetErrors() {
+		holder, _ := s.Member(ip.Holder)
+		if !ip.IsReached && (holder.ClientsFail || s.OfAddress(ip.IP).Verdict.ClientsGetErrors()) {
 			f = f.WithHealth(view.HealthDegraded).At(ip.IP)
 		}
 	}
@@ -181,6 +182,9 @@ func (s *Facts) describeKeptAddresses() string {
 	// During a pause, the address may be keepalived's.
 	if holder, isKept := s.findKeepingMember(); isKept && s.Paused == nil {
 		return holder.ID + " keeps the address, but would lose it if buoy restarted there"
+	}
+	if s.Addresses[0].IsReached {
+		return "Another machine has the address"
 	}
 	return s.Addresses[0].Holder + " still has the address"
 }
@@ -234,7 +238,8 @@ func (s *Facts) ListLeaderlessFaults() (faults []view.Finding) {
 	}
 	for _, m := range missing {
 		f := view.NewFinding(view.NoLeader, m.ID+" does not answer, and "+s.Self+" has no leader").About(m.ID)
-		if s.MayLackAddress() || (s.Holds(m) && m.ClientsFail) {
+		isUnreachedThere := func(ip view.Address) bool { return ip.Holder == m.ID && !ip.IsReached }
+		if s.MayLackAddress() || (m.ClientsFail && slices.ContainsFunc(s.Addresses, isUnreachedThere)) {
 			f.Health = view.HealthDegraded
 		}
 		faults = append(faults, f)

@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -26,8 +27,9 @@ const (
 type World interface {
 	// FindInstance returns the instance that has ip according to the provider, or "" if that is not known.
 	FindInstance(ctx context.Context, ip netip.Addr) string
-	// AcceptsClients reports whether the holder of ip accepts a connection at one of the clients' ports.
-	AcceptsClients(ctx context.Context, ip netip.Addr, holder view.Member) bool
+	// AcceptsClients reports whether the holder of ip accepts a connection at one of the clients' ports. loggedPorts
+	// are those ports according to the Raft log, for a node whose configuration lists none.
+	AcceptsClients(ctx context.Context, ip netip.Addr, holder view.Member, loggedPorts []uint16) bool
 	// HasNetwork reports whether this machine gets a connection to the cloud's API or, without a cloud, has a link.
 	HasNetwork(ctx context.Context) bool
 }
@@ -73,17 +75,24 @@ func (h *Holders) hasNetwork(ctx context.Context, reuse time.Duration) bool {
 	return true
 }
 
+// loggedCluster is what the Raft log of a node without a leader says about its cluster.
+type loggedCluster struct {
+	members   []view.Member
+	addresses []view.Address
+	ports     []uint16 // of the clients
+}
+
 // find returns which of the members have a floating IP. It leaves out an address for which the cloud gives no answer.
 // The cloud's last answers count for reuse beyond their lifetime.
-func (h *Holders) find(ctx context.Context, members []view.Member, reuse time.Duration) []view.LostHolder {
+func (h *Holders) find(ctx context.Context, logged loggedCluster, reuse time.Duration) []view.LostHolder {
 	h.searching <- struct{}{}
 	if instances := h.instances; time.Now().Before(h.expiresAt.Add(reuse)) {
 		<-h.searching // A caller that has to ask the cloud must not wait for these connections first.
-		return h.testHolders(ctx, members, func(_ context.Context, i int) string { return instances[i] })
+		return h.testHolders(ctx, logged, func(_ context.Context, i int) string { return instances[i] })
 	}
 	defer func() { <-h.searching }()
 	h.instances = make([]string, len(h.ips))
-	found := h.testHolders(ctx, members, func(ctx context.Context, i int) string {
+	found := h.testHolders(ctx, logged, func(ctx context.Context, i int) string {
 		h.instances[i] = h.world.FindInstance(ctx, h.ips[i])
 		return h.instances[i]
 	})
@@ -94,7 +103,7 @@ func (h *Holders) find(ctx context.Context, members []view.Member, reuse time.Du
 // testHolders returns the members that have a floating IP, and whether they accept clients. findInstance says where
 // the floating IP with that index is.
 func (h *Holders) testHolders(
-	ctx context.Context, members []view.Member, findInstance func(context.Context, int) string,
+	ctx context.Context, logged loggedCluster, findInstance func(context.Context, int) string,
 ) []view.LostHolder {
 	ctx, cancel := context.WithTimeout(ctx, lostHolderTimeout)
 	defer cancel()
@@ -102,14 +111,49 @@ func (h *Holders) testHolders(
 	var all sync.WaitGroup
 	for i, ip := range h.ips {
 		all.Go(func() {
-			if m, isMember := FindMemberAt(findInstance(ctx, i), members); isMember {
-				accepts := m.ID != h.self && h.acceptsClients(ctx, ip, m)
+			if m, isMember := FindMemberAt(findInstance(ctx, i), logged.members); isMember {
+				accepts := m.ID != h.self && h.acceptsClients(ctx, ip, m, logged.ports)
 				found[i] = view.LostHolder{IP: ip, Member: m.ID, Accepts: accepts}
 			}
 		})
 	}
 	all.Wait()
 	return slices.DeleteFunc(found, func(holder view.LostHolder) bool { return holder.Member == "" })
+}
+
+// findReached is find for a witness, which cannot ask where an address is. It returns the addresses that accept
+// clients, without a member, because the log may name a former holder. One address stands for all of the same holder.
+func (h *Holders) findReached(ctx context.Context, logged loggedCluster) []view.LostHolder {
+	ctx, cancel := context.WithTimeout(ctx, lostHolderTimeout)
+	defer cancel()
+	found := make([][]view.LostHolder, len(logged.members))
+	var all sync.WaitGroup
+	for i, m := range logged.members {
+		isElsewhere := func(ip view.Address) bool { return ip.Holder != m.ID }
+		held := slices.DeleteFunc(slices.Clone(logged.addresses), isElsewhere)
+		all.Go(func() {
+			if len(held) > 0 && h.acceptsClients(ctx, slices.MinFunc(held, compareReachability).IP, m, logged.ports) {
+				for _, ip := range held {
+					found[i] = append(found[i], view.LostHolder{IP: ip.IP, Accepts: true})
+				}
+			}
+		})
+	}
+	all.Wait()
+	return slices.Concat(found...)
+}
+
+// compareReachability orders addresses by how likely a witness is to reach them. A witness may lack a route to one of
+// other_interfaces, or to IPv6. The latest claim is preferred, because the log keeps addresses that are no longer used.
+func compareReachability(a, b view.Address) int {
+	if a.IsUnprobed != b.IsUnprobed {
+		if a.IsUnprobed {
+			return 1
+		}
+		return -1
+	}
+	claimedAt := func(ip view.Address) time.Time { return *cmp.Or(ip.Since, new(time.Time)) }
+	return cmp.Or(cmp.Compare(a.IP.BitLen(), b.IP.BitLen()), claimedAt(b).Compare(claimedAt(a)))
 }
 
 // FindMemberAt returns the member whose machine the provider calls instance.
@@ -122,7 +166,7 @@ func FindMemberAt(instance string, members []view.Member) (view.Member, bool) {
 }
 
 // acceptsClients returns a recent result of World.AcceptsClients for any address of holder.
-func (h *Holders) acceptsClients(ctx context.Context, ip netip.Addr, holder view.Member) bool {
+func (h *Holders) acceptsClients(ctx context.Context, ip netip.Addr, holder view.Member, ports []uint16) bool {
 	stored, _ := h.connections.LoadOrStore(holder.ID, &holderConnection{trying: make(chan struct{}, 1)})
 	last := stored.(*holderConnection)
 	last.trying <- struct{}{}
@@ -130,7 +174,7 @@ func (h *Holders) acceptsClients(ctx context.Context, ip netip.Addr, holder view
 	if time.Now().Before(last.expiresAt) {
 		return last.accepted
 	}
-	last.accepted = h.world.AcceptsClients(ctx, ip, holder)
+	last.accepted = h.world.AcceptsClients(ctx, ip, holder, ports)
 	last.expiresAt = time.Now().Add(connectionLifetime)
 	if last.accepted {
 		last.expiresAt = last.expiresAt.Add(connectionLifetime)

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/diagnosis"
 	"github.com/buoy-lb/buoy/internal/network"
@@ -25,19 +26,23 @@ func (s Survey) completeLeaderlessView(ctx context.Context, own *diagnosis.Facts
 	// A daemon that has just started finds a leader in a moment, unless the other members are silent.
 	isStarting := s.IsStarting()
 	queries, endQueries := context.WithCancel(context.WithoutCancel(ctx))
-	members, isElecting := slices.Clone(own.Members), own.Electing()
+	logged := loggedCluster{slices.Clone(own.Members), slices.Clone(own.Addresses), own.ListClientPorts()}
+	self, _ := own.Own()
+	isElecting := own.Electing()
 	mayBeElsewhere := !own.HoldsAlone && (!own.OnOwnNetwork() || own.MayBeKeptElsewhere())
 	var holders []view.LostHolder
 	hasNetwork := true
 	var search sync.WaitGroup
-	if s.Holders != nil && !isElecting && len(members) > 1 {
+	if s.Holders != nil && !isElecting && len(logged.members) > 1 {
 		search.Go(func() {
 			if isStarting && clock.Sleep(queries, silentMembersDelay) != nil {
 				return
 			}
 			search.Go(func() { hasNetwork = s.Holders.hasNetwork(ctx, s.reuse) })
-			if mayBeElsewhere {
-				holders = s.Holders.find(context.WithoutCancel(ctx), members, s.reuse)
+			if self.Role == fsm.RoleWitness {
+				holders = s.Holders.findReached(context.WithoutCancel(ctx), logged)
+			} else if mayBeElsewhere {
+				holders = s.Holders.find(context.WithoutCancel(ctx), logged, s.reuse)
 			}
 		})
 	}
@@ -49,7 +54,7 @@ func (s Survey) completeLeaderlessView(ctx context.Context, own *diagnosis.Facts
 	}
 	endQueries()
 	search.Wait()
-	holders = slices.Concat(kept, holders) // A witness cannot ask the segment.
+	holders = slices.Concat(kept, holders) // A witness cannot ask the segment, so only the members tell who keeps what.
 	// The queries can take so long that an election has become overdue.
 	if latest := s.OwnView(); latest.LeaderID == "" {
 		own.Raft.LastContactMS = latest.Raft.LastContactMS

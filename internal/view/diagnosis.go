@@ -11,7 +11,8 @@ type Diagnosis struct {
 	Findings []Finding `json:"-"`
 	// Others is the view of a member that has a leader, while this node has none; nil if none is known.
 	Others *Status `json:"-"`
-	// LostHolders are the members that have an address according to the cloud, while this node has no leader.
+	// LostHolders are the members that have an address according to the cloud, while this node has no leader. On a
+	// witness, they are the addresses that accept connections.
 	LostHolders []LostHolder `json:"-"`
 	// MayBeElsewhere says that another machine may have an address without this node's knowledge. It matters only on an
 	// own network, while this node has no leader.
@@ -25,7 +26,8 @@ type Diagnosis struct {
 
 // LostHolder is what a node without a leader has found out about the member at which the cloud has the address IP.
 type LostHolder struct {
-	IP     netip.Addr
+	IP netip.Addr
+	// Member is "" on a witness, which can only find out that some machine accepts connections at IP.
 	Member string
 	// Accepts says that the member accepts connections of clients. HasTakenOver says that this node's log names another holder.
 	Accepts, HasTakenOver bool

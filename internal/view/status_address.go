@@ -56,6 +56,9 @@ type Address struct {
 	// Kept says that Holder is known to have the address on an own network, although the node that answers has no leader.
 	// The holder has kept it with keep_without_majority, or keepalived or an operator has put it there.
 	Kept bool `json:"kept,omitempty"`
+	// IsReached says that the node that answers, a witness without a leader, gets a connection to the address, or to
+	// another one of the same Holder. So some machine has the address. Holder is the member on which it was last seen.
+	IsReached bool `json:"reached,omitempty"`
 	// IsUnconfirmed says that the cloud fails to say where the address is. Holder is then the member in SeenOn if that
 	// has exactly one, and otherwise the member on which the address was last seen.
 	IsUnconfirmed bool `json:"unconfirmed,omitempty"`
@@ -123,8 +126,11 @@ func (ip Address) isSettled() bool {
 
 // IsOnlyLastSeen reports whether neither the cloud nor the members know that the Holder still has ip.
 func (ip Address) IsOnlyLastSeen() bool {
-	return ip.IsUnconfirmed && len(ip.SeenOn) != 1 && ip.Holder != "" && ip.State != AddressLost
+	return (ip.IsUnconfirmed || ip.IsReached) && len(ip.SeenOn) != 1 && ip.Holder != "" && ip.State != AddressLost
 }
+
+// isOnSomeMachine reports whether a node on an own network, which has no leader, knows that a machine has ip.
+func (ip Address) isOnSomeMachine() bool { return ip.Kept || ip.IsReached }
 
 // IsOnStoppedHolder reports whether ip stays on a holder that accepts clients although its daemon is stopped.
 func (ip Address) IsOnStoppedHolder() bool {
@@ -172,7 +178,7 @@ func (s Status) MayLackAddress() bool {
 // ListUnkeptAddresses returns the addresses that no machine is known to have.
 func (s Status) ListUnkeptAddresses() (unkept []string) {
 	for _, ip := range s.Addresses {
-		if !ip.Kept {
+		if !ip.isOnSomeMachine() {
 			unkept = append(unkept, ip.IP.String())
 		}
 	}

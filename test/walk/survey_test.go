@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,9 +56,13 @@ func (s surroundings) FindInstance(ctx context.Context, ip netip.Addr) string {
 	return holding.Instance
 }
 
-func (s surroundings) AcceptsClients(ctx context.Context, ip netip.Addr, _ view.Member) bool {
+func (s surroundings) AcceptsClients(ctx context.Context, ip netip.Addr, _ view.Member, loggedPorts []uint16) bool {
+	p := s.process
+	if !p.isBalancer() && !slices.Contains(loggedPorts, 80) { // The configuration of a witness lists no ports.
+		return false
+	}
 	var err error
-	s.process.locked(func() { err = publicNetwork{s.process.machine}.probe(ip) })
+	p.locked(func() { err = publicNetwork{p.machine}.probe(ip) })
 	if errors.Is(err, context.DeadlineExceeded) {
 		<-ctx.Done()
 	}
