@@ -57,6 +57,9 @@ const (
 // portProbe is the result of one probe of a client port.
 type portProbe struct {
 	state portState
+	// hasOtherListener says that the state is portRefused, and that some program listens at an address other than
+	// loopback.
+	hasOtherListener bool
 	// hasBinds says that the kernel has told at which floating IPs the port is open. bound has those of them that have
 	// a socket of their own, and not a wildcard bind.
 	hasBinds    bool
@@ -72,8 +75,13 @@ func probePorts(ctx context.Context, site Site, listeners []netip.AddrPort) map[
 	ctx, cancel := context.WithTimeout(ctx, portTimeout)
 	defer cancel()
 	findListeners := func([]netip.Addr, []uint16) map[uint16][]netip.Addr { return nil }
+	hasOtherListener := func(uint16) bool { return false }
 	if sockets, err := network.OpenSockets(); err == nil { // the systemd unit may forbid netlink
 		defer sockets.Close()
+		hasOtherListener = func(port uint16) bool {
+			all, _ := sockets.ListenersAtPort(port) // After an error, the refusal decides.
+			return slices.ContainsFunc(all, func(at netip.AddrPort) bool { return !at.Addr().IsLoopback() })
+		}
 		findListeners = func(ips []netip.Addr, ports []uint16) map[uint16][]netip.Addr {
 			found, _ := sockets.FindListeners(ips, ports) // After an error, a connection decides.
 			return found
@@ -88,6 +96,7 @@ func probePorts(ctx context.Context, site Site, listeners []netip.AddrPort) map[
 				return slices.ContainsFunc(findListeners(ips, []uint16{port})[port], netip.Addr.IsValid)
 			}
 			probe.state = probeOtherAddresses(ctx, netip.AddrPortFrom(site.Host, port), listeners, listens)
+			probe.hasOtherListener = probe.state == portRefused && hasOtherListener(port)
 		}
 		probes[port] = probe
 	}
@@ -146,6 +155,7 @@ type portRecord struct {
 	// wasOpen says that the port has counted as open, and wasAtFloatingIP that a socket has listened at a floating IP.
 	wasOpen, wasAtFloatingIP bool
 	closedSince              time.Time // zero while the port is open
+	mayBeOpen                bool      // as in fsm.Backend
 
 	// These fields are for fsm.PortBinds. lostBindAt is when open has last lost an address.
 	hasBinds    bool
@@ -159,6 +169,7 @@ func (h portHistory) withProbes(probes map[uint16]portProbe, isDirect bool, now 
 	for port, probe := range probes {
 		record := h[port]
 		record.noteState(probe.state, isDirect, now)
+		record.mayBeOpen = probe.hasOtherListener && !isDirect && !record.wasAtFloatingIP
 		record.noteBinds(probe, now)
 		next[port] = record
 	}
@@ -205,7 +216,7 @@ func (h portHistory) toBackends(now time.Time) []fsm.Backend {
 			b.State = fsm.BackendWorks
 		case now.Sub(record.closedSince) >= fsm.BrokenAfter:
 			b.State = fsm.BackendBroken
-			b.Missed, b.Failing = true, true
+			b.Missed, b.Failing, b.MayBeOpen = true, true, record.mayBeOpen
 		}
 		ports = append(ports, b)
 	}

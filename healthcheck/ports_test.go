@@ -86,3 +86,42 @@ func TestBindsFollowTheSockets(t *testing.T) {
 		t.Errorf("the database hides the lost bind: %+v", ports)
 	}
 }
+
+// TestRefusalAtTheOwnAddressProvesLittleBehindNAT closes a port at the member's own address, while buoy cannot tell
+// which sockets are HAProxy's.
+func TestRefusalAtTheOwnAddressProvesLittleBehindNAT(t *testing.T) {
+	own, floating := netip.MustParseAddr("127.0.6.9"), netip.MustParseAddr("127.0.6.1")
+	for name, test := range map[string]struct {
+		other     string // where a socket keeps listening
+		arrivals  []netip.Addr
+		mayBeOpen bool
+	}{
+		"a socket may get the clients":  {other: "::", mayBeOpen: true},
+		"only loopback is left":         {other: "127.0.6.2"},
+		"clients arrive somewhere else": {other: "::", arrivals: []netip.Addr{floating}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			atOwn, err := net.ListenTCP("tcp4", net.TCPAddrFromAddrPort(netip.AddrPortFrom(own, 0)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			port := atOwn.Addr().(*net.TCPAddr).AddrPort().Port()
+			site := Site{Ports: []uint16{port}, Host: own, Arrivals: Arrivals{LocalAddrs: test.arrivals}}
+			now := time.Now()
+			history := portHistory{}.withProbes(probePorts(t.Context(), site, nil), site.isDirect(), now)
+			atOwn.Close()
+			at := netip.AddrPortFrom(netip.MustParseAddr(test.other), port)
+			other, err := net.ListenTCP(map[bool]string{true: "tcp4", false: "tcp6"}[at.Addr().Is4()],
+				net.TCPAddrFromAddrPort(at))
+			if err != nil {
+				t.Skip("cannot listen:", err)
+			}
+			defer other.Close()
+			history = history.withProbes(probePorts(t.Context(), site, nil), site.isDirect(), now)
+			ports := history.toBackends(now.Add(fsm.BrokenAfter))
+			if len(ports) != 1 || !ports[0].Failing || ports[0].MayBeOpen != test.mayBeOpen {
+				t.Errorf("%+v, want a failing port with MayBeOpen %v", ports, test.mayBeOpen)
+			}
+		})
+	}
+}

@@ -51,7 +51,7 @@ func (s *Facts) hasFailingPort(m view.Member) bool {
 		return facts.ReasonCode == fsm.ReasonPortsClosed || (facts.Comparison != nil && facts.Comparison.HolderFails)
 	}
 	service := facts.Report.Service
-	isClosed := func(b fsm.Backend) bool { return b.Port && b.Proven && b.Failing }
+	isClosed := func(b fsm.Backend) bool { return b.Port && b.Proven && b.Failing && !b.MayBeOpen }
 	return service != nil && !service.Overdue && slices.ContainsFunc(service.Backends, isClosed)
 }
 

@@ -27,7 +27,9 @@ func (s *Facts) clientErrorsFinding(v placement.Verdict, m view.Member) view.Fin
 		}
 	}
 	newFinding := func(cause view.Cause, format string, args ...any) view.Finding {
-		return view.NewSharedFinding(view.NoServer, m.ID, format, args...).Because(cause)
+		f := view.NewSharedFinding(view.NoServer, m.ID, format, args...).Because(cause)
+		f.IsUncertain = hasOnlyDoubtfulPorts(v)
+		return f
 	}
 	adviceReadLog := remedy.Advise("look in HAProxy's log there for timeouts, overloaded servers, " +
 		"and rules that deny requests")
@@ -64,6 +66,12 @@ func (s *Facts) clientErrorsFinding(v placement.Verdict, m view.Member) view.Fin
 	}
 	return newFinding("errors", "requests to {subject} get errors instead of the usual responses").
 		WithAdvice(adviceReadLog)
+}
+
+// hasOnlyDoubtfulPorts reports whether nothing fails in v but ports that may be open where the clients arrive.
+func hasOnlyDoubtfulPorts(v placement.Verdict) bool {
+	isCertain := func(b fsm.Backend) bool { return !b.MayBeOpen }
+	return len(v.Failing) > 0 && !slices.ContainsFunc(v.Failing, isCertain) && !v.Stopped && !v.Starved
 }
 
 // isBusy reports whether the port with this name is among the report's BusyPorts.

@@ -33,6 +33,11 @@ func TestVerdictIsCertainOnlyIfKnown(t *testing.T) {
 	kept := func(s *diagnosis.Facts) { s.Addresses[0].Kept = true }
 	overdue := func(s *diagnosis.Facts) { s.EditMember("lb1").Report.Service.Overdue = true }
 	neverOpen := func(s *diagnosis.Facts) { s.EditMember("lb1").Report.Service.Backends[0].Proven = false }
+	mayBeOpen := func(s *diagnosis.Facts) { s.EditMember("lb1").Report.Service.Backends[0].MayBeOpen = true }
+	runs := func(s *diagnosis.Facts) { s.EditMember("lb1").Report.Service = &fsm.Service{} }
+	judgePorts := func(s *diagnosis.Facts) {
+		s.EditAddress(s.Addresses[0].IP).Verdict.Failing = s.OfMember("lb1").Report.Service.Backends
+	}
 	noNetwork := func(s *diagnosis.Facts) { s.FailsNetworkTest = true }
 	recovered := func(s *diagnosis.Facts) { s.Members = s.Members[2:] }
 	for _, tc := range []struct {
@@ -49,6 +54,11 @@ func TestVerdictIsCertainOnlyIfKnown(t *testing.T) {
 		{"the monitor URL fails, and a port is closed", not, []change{urlFails, closePort}},
 		{"the monitor URL fails, and a port was closed earlier", may, []change{urlFails, closePort, overdue}},
 		{"the monitor URL fails, and a port was never open", may, []change{urlFails, closePort, neverOpen}},
+		{"the monitor URL fails, and a port may be open", may, []change{urlFails, closePort, mayBeOpen}},
+		{"HAProxy is stopped, and a port may be open", not, []change{stopped, closePort, mayBeOpen}},
+		{"a port is closed", getErrors, []change{runs, closePort, judgePorts}},
+		{"a port may be open", may, []change{runs, closePort, mayBeOpen, judgePorts}},
+		{"no servers, and a doubtful port", getErrors, []change{runs, closePort, mayBeOpen, judgePorts, loseServers}},
 		{"lines are lost, and HAProxy is stopped", not, []change{stopped, warn(view.HAProxyLines)}},
 		{"the socket is lost, and HAProxy may listen", may, []change{stopped, mayListen}},
 		{"all servers are down", getErrors, []change{loseServers}},

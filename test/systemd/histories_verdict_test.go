@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/assigner/dotest"
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
@@ -36,10 +37,43 @@ func TestHistoryVerdictWithoutStatsSocket(t *testing.T) {
 // TestHistoryVerdictWithoutSocketOrControlGroup also puts another program into HAProxy's control group. As with control
 // groups of version 1, buoy then cannot tell which sockets are HAProxy's.
 func TestHistoryVerdictWithoutSocketOrControlGroup(t *testing.T) {
-	deployFormerConfiguration(t, deleteStatsSocket+`; cd /etc/systemd/system; mkdir -p haproxy.service.d
-		printf '[Service]\nExecStartPost=setsid --fork sleep infinity\n' >haproxy.service.d/more.conf
-		systemctl daemon-reload; systemctl restart haproxy`)
+	deployFormerConfiguration(t, deleteStatsSocket+"; "+shareControlGroup)
 }
+
+// TestHistoryAfterKeepalivedVerdictWithHiddenSockets deploys a haproxy.cfg that binds only the floating IP, while buoy
+// cannot tell which sockets are HAProxy's. The port is then closed at the member's own address, but open for clients.
+func TestHistoryAfterKeepalivedVerdictWithHiddenSockets(t *testing.T) {
+	n := migrate(t, false, "10.114.0.100/24")
+	lb1, lb2 := n.machines[0], n.machines[1]
+	for _, m := range []*machine{lb2, lb1} {
+		m.editHAProxy(`s/bind 127.0.0.2:80/&\n\tbind ` + m.address + ":80/")
+		m.run(shareControlGroup)
+	}
+	n.awaitOnlyHolder(lb1)
+	for _, m := range []*machine{lb2, lb1} {
+		m.run("cp /etc/haproxy/haproxy.cfg.before* /etc/haproxy/haproxy.cfg; systemctl reload haproxy")
+		lb1.awaitStatus(m.name+" is in FAULT", func(v view.Status) bool {
+			member, _ := v.Member(m.name)
+			return member.State == view.StateFault
+		})
+	}
+	lb1.awaitVerdict(mayNotBeServed)
+	n.wantNoFailure("the former configuration", func() {
+		for end := time.Now().Add(3 * fsm.BrokenAfter); time.Now().Before(end); time.Sleep(time.Second) {
+			if text := lb1.runIgnoringStatus("buoy status"); !strings.HasPrefix(text, mayNotBeServed) {
+				t.Errorf("clients are served, and lb1 says:\n%s", text)
+				return
+			}
+		}
+	})
+	lb1.editHAProxy("s/:80 /:8000 /")
+	lb1.awaitVerdict(notServed)
+}
+
+// shareControlGroup puts another program into HAProxy's control group.
+const shareControlGroup = `cd /etc/systemd/system; mkdir -p haproxy.service.d
+	printf '[Service]\nExecStartPost=setsid --fork sleep infinity\n' >haproxy.service.d/more.conf
+	systemctl daemon-reload; systemctl restart haproxy`
 
 const deleteStatsSocket = "sed -i '/stats socket/d' /etc/haproxy/haproxy.cfg"
 
