@@ -84,6 +84,10 @@ func TestTitleSaysWhatIsKnownOfTheAddress(t *testing.T) {
 			q.loseMajority(0, tc.holder, tc.change)
 			q.until(time.Hour)
 			q.wants("10s: " + tc.want)
+			isOutage := tc.want != "lb1 is in FAULT"
+			if len(q.messages) > 0 && (q.messages[0].Severity == view.SeverityCritical) != isOutage {
+				t.Errorf("the title is %q", q.messages[0].Title)
+			}
 		})
 	}
 }
