@@ -108,3 +108,62 @@ func TestTheEndOfALapsedOutageHidesNoSecondOne(t *testing.T) {
 	q.wants("10s: clients do not reach 203.0.113.10", "2m10s: clients reach 203.0.113.10 again, after 1m10s",
 		"4m10s: clients do not reach 203.0.113.10")
 }
+
+// moveTo gives the address and the leadership to member.
+func (s *threeMembers) moveTo(member string) {
+	s.locked(func() {
+		s.healthy.Addresses[0].Holder, s.healthy.Raft.Leader = member, member
+		s.healthy.Raft.Term++
+	})
+}
+
+// TestTheNextLeaderAdoptsTheAlertAboutAnOutage: the failure follows the address through two trials.
+func TestTheNextLeaderAdoptsTheAlertAboutAnOutage(t *testing.T) {
+	for _, lastPhase := range []fsm.Phase{fsm.PhaseLapsed, fsm.PhaseOver} {
+		t.Run(string(lastPhase), func(t *testing.T) {
+			withThreeMembers(t, nil, func(s *threeMembers) {
+				s.at(10, noBackend)
+				leader := s.members["lb1"]
+				leader.alerts.Notify(clientsGetErrors(fsm.PhaseBegan))
+				for i, next := range []string{"lb2", "lb3"} {
+					s.at(60+i*120, noBackend)
+					leader.alerts.Notify(clientsGetErrors(lastPhase))
+					s.moveTo(next)
+					leader = s.members[next]
+					s.at(63+i*120, noBackend)
+					leader.alerts.Notify(clientsGetErrors(fsm.PhaseBegan))
+				}
+				s.at(310)
+				leader.alerts.Notify(clientsGetErrors(fsm.PhaseOver))
+				s.wants("20s lb1: clients of 203.0.113.10 get errors",
+					"5m20s lb3: 203.0.113.10 is served again, after 5m0s")
+				const keys = "critical 203.0.113.10 [203.0.113.10]"
+				wantsKeys(t, s.messages, keys, keys)
+			})
+		})
+	}
+}
+
+func TestTheNextLeaderAdoptsNoAlertThatHasNotArrived(t *testing.T) {
+	withThreeMembers(t, func(s *threeMembers) { s.members["lb1"].lacksLink = true }, func(s *threeMembers) {
+		s.at(10, noBackend)
+		s.members["lb1"].alerts.Notify(clientsGetErrors(fsm.PhaseBegan))
+		s.at(60, noBackend)
+		s.members["lb1"].alerts.Notify(clientsGetErrors(fsm.PhaseLapsed))
+		s.moveTo("lb2")
+		s.members["lb2"].alerts.Notify(clientsGetErrors(fsm.PhaseBegan))
+		s.wants("23s lb2: clients are not served: backend app has no working server",
+			"1m10s lb2: clients of 203.0.113.10 get errors")
+	})
+}
+
+func TestATrialThatHelpsEndsTheOutage(t *testing.T) {
+	withThreeMembers(t, nil, func(s *threeMembers) {
+		s.at(10, noBackend)
+		s.members["lb1"].alerts.Notify(clientsGetErrors(fsm.PhaseBegan))
+		s.at(60)
+		s.members["lb1"].alerts.Notify(clientsGetErrors(fsm.PhaseOver))
+		s.moveTo("lb2")
+		s.wants("20s lb1: clients of 203.0.113.10 get errors", "1m20s lb1: 203.0.113.10 is served again, after 50s")
+	})
+}
