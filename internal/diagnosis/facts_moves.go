@@ -50,7 +50,7 @@ func (s *Facts) MeasureOutage(move fsm.Transition) time.Duration {
 		return move.Stages.Total() - move.Stages.Bridge
 	case move.Stages.Bridge > 0, report.Bridged, move.Code == fsm.MoveStopped:
 		return 0
-	case move.Failure.Symptom != "", former.ClientsFail && !isOwnCheck:
+	case move.Failure != fsm.Failure{}, former.ClientsFail && !isOwnCheck:
 		return move.Stages.Total()
 	}
 	return 0
@@ -60,7 +60,7 @@ func (s *Facts) MeasureOutage(move fsm.Transition) time.Duration {
 // move has not repaired. A hang does not count: it is remembered for hours, and a move ends it at least for a while.
 func (s *Facts) IsRepeatedTrial(move fsm.Transition) bool {
 	symptom := move.Failure.Symptom
-	if symptom != fsm.SymptomBackends && symptom != fsm.SymptomSilence {
+	if move.Failure == (fsm.Failure{}) || symptom == fsm.SymptomHang {
 		return false
 	}
 	return slices.ContainsFunc(s.Doubts, func(doubt fsm.Doubt) bool {

@@ -178,6 +178,7 @@ func newMoveAlert(group []*alertState, status *look) alert {
 		a.severity, a.addresses = a.severity.Max(severity), append(a.addresses, x.address())
 		a.times, a.event.Outage = max(a.times, x.times), max(a.event.Outage, x.event.Outage)
 	}
+	a.addresses = slices.Compact(a.addresses) // An address may have moved twice, for different reasons.
 	if a.endsOutageOfAllMachines() {
 		a.severity = view.SeverityCritical
 	}

@@ -87,7 +87,7 @@ func TestAllKindsOfAlertsAreListed(t *testing.T) {
 
 // TestAllKeysOfAWebhookAreListed: api.md has a row for each key of an alert's JSON, and for no other.
 func TestAllKeysOfAWebhookAreListed(t *testing.T) {
-	wantListed(t, "api.md", "Webhooks", findAll(`json:"(\w+)`, read(t, "../internal/notify/format.go")))
+	wantListed(t, "api.md", "Webhooks", findAll(`json:"(\w+)`, read(t, "../internal/notify/message.go")))
 }
 
 // wantListed wants the first columns of the tables in a section of a page to have exactly these names.
