@@ -125,7 +125,7 @@ func (o *outage) addWriteFault(way *escape, addresses []view.Address) {
 	way.cannotWrite, way.obstacles = true, append(way.obstacles, sentence)
 	switch {
 	case advice.Text != "":
-		way.access = remedy.Advise("let buoy move the address. On %s, %s", where, advice)
+		way.access = remedy.Advise("repair buoy's access, so that it moves the address. On %s, %s", where, advice)
 	case o.usesOwnProgram():
 		way.access = remedy.Advise("repair the program of provider.command on %s. The log has its errors: %s",
 			where, commandLog)

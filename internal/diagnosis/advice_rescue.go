@@ -178,8 +178,8 @@ func (s *Facts) adviseOnRecovery() remedy.Advice {
 	if len(survivors) > 0 {
 		first = "stop buoy on " + view.JoinNames(survivors, "and") + ", then "
 	}
-	const format = ".\nOnly if the rest of the cluster is gone for good, not just isolated, %srecover it here%s:\n%s"
-	return remedy.Advise(format, first, s.describePriceOfRecovery(), s.Recovery)
+	const format = ".\nOnly if the rest of the cluster is gone for good, not just isolated, %srecover it on %s%s:\n%s"
+	return remedy.Advise(format, first, s.Self, s.describePriceOfRecovery(), s.Recovery)
 }
 
 // describePriceOfRecovery returns the sentence, after a full stop, on what the stop before `buoy recover` does to a

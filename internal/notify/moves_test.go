@@ -56,7 +56,8 @@ func TestAMoveWaitsTenSecondsAndNamesWhatIsStillMoving(t *testing.T) {
 	q.until(time.Hour)
 	q.wants("10s: lb1 has taken 203.0.113.10 and 3 other addresses from lb2 (2 still moving)")
 	wantsKeys(t, q.messages, "warning 203.0.113.10 [203.0.113.10 203.0.113.12 203.0.113.11 203.0.113.13]")
-	wantsLines(t, q.messages, "Addresses: 203.0.113.10, 203.0.113.12.", "Still moving: 203.0.113.11, 203.0.113.13.")
+	wantsLines(t, q.messages,
+		"Addresses concerned: 203.0.113.10, 203.0.113.12.", "Still moving: 203.0.113.11, 203.0.113.13.")
 }
 
 // wantsLines fails unless the text of the last message has each of the lines.

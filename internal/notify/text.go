@@ -10,7 +10,7 @@ import (
 	"github.com/buoy-lb/buoy/internal/view"
 )
 
-// This file composes the text of an alert: the event with its cause and its remedy, and then the present and the times.
+// This file composes the text of an alert: the event with its cause and its remedy, and then the times and the present.
 
 const (
 	// maxParagraph leaves room for a fact and the output of a check. A command is never cut.
@@ -27,7 +27,7 @@ const (
 func (id Identity) composeText(a alert, what string) string {
 	paragraphs := []string{
 		strings.Join(a.explainEvent(what), "\n"),
-		strings.Join(slices.Concat(a.describePresent(), a.describeTimes()), "\n"),
+		strings.Join(slices.Concat(a.describeTimes(), a.describePresent()), "\n"),
 		fmt.Sprintf("Sent by %s of cluster %s.\n", id.Node, id.Cluster),
 	}
 	return oneline.CleanLines(strings.Join(paragraphs, "\n\n"))
@@ -113,7 +113,7 @@ func (a alert) describePresent() (lines []string) {
 		if more := len(listed) - maxListedAddresses; more > 0 {
 			names += fmt.Sprintf(" and %d more", more)
 		}
-		lines = append(lines, "Addresses: "+names+".")
+		lines = append(lines, "Addresses concerned: "+names+".")
 	}
 	if len(a.stillMoving) > 0 {
 		lines = append(lines, "Still moving: "+formatAddresses(a.stillMoving)+".")

@@ -62,7 +62,7 @@ func TestTextAboutAnOutageHasItsCauseOnce(t *testing.T) {
 			About("lb1").AdviseRemoval()
 		s.at(10, cause, cause.At(testIP(11)))
 		s.wants("20s lb2: " + notServed + " (203.0.113.10 and 1 other address)")
-		wantsLines(t, s.messages, "Addresses: 203.0.113.10, 203.0.113.11.")
+		wantsLines(t, s.messages, "Addresses concerned: 203.0.113.10, 203.0.113.11.")
 		wantsText(t, s.messages[0], notServed)
 		if text := s.messages[0].Text; strings.Count(text, cause.Statement) != 1 || !strings.Contains(text, "Start it") {
 			t.Errorf("want the cause once, and its advice:\n%s", text)
