@@ -226,14 +226,13 @@ func addSentences(f view.Finding, sentences ...string) view.Finding {
 }
 
 // formatTransfer returns the command that moves ip where the escape leads, or "" if buoy would move it there by itself,
-// or the command would be refused or do harm.
+// or the command would be refused or do harm. A transfer overrules the standby's faults and the priorities, and
+// placement judges a standby only once it is no longer drained.
 func (o *outage) formatTransfer(ip view.Address, way escape, plan course) remedy.Command {
 	target := cmp.Or(plan.target, way.standby.ID)
 	verdict := o.OfAddress(ip.IP).Verdict
-	holder, _ := o.Member(ip.Holder)
-	isNeeded := plan.needsTransfer || (len(way.obstacles) > 0 && holder.Eligible && ip.Moving == nil)
-	isRefused := verdict.NoTarget && way.standby.Drain == nil
-	if !isNeeded || isRefused || slices.Contains(verdict.FailingTargets, target) {
+	mayHarm := way.standby.Drain != nil || slices.Contains(verdict.FailingTargets, target)
+	if !plan.needsTransfer || verdict.NoTarget || mayHarm {
 		return ""
 	}
 	return o.formatTransferCommand(ip, target)

@@ -23,6 +23,8 @@ type escape struct {
 	effort  effort
 	// hasEligibleStandby says that placement has a member to move to, whether that member would serve or not.
 	hasEligibleStandby bool
+	// poorStandbys says what is wrong with such members, if none of them would serve.
+	poorStandbys string
 	// obstacles has a sentence for each thing that blocks the move.
 	obstacles []string
 	// cannotWrite says that buoy cannot make the move even if an operator asks for it. access says how to change that.

@@ -71,15 +71,17 @@ func (o *outage) addStandby(way *escape, ip view.Address) (working []view.Member
 	switch {
 	case ip.Holder == "":
 		sentence = "No member can take the address"
-	case way.hasEligibleStandby && len(working) == 0 && o.Paused == nil:
-		return nil // Placement moves the address to such a member all the same, or says why not.
 	case way.hasEligibleStandby:
 		sentence = "No standby is ready to serve the clients"
 	}
 	if all := slices.Concat(drains, faults); len(all) > 0 {
 		sentence += ": " + listStatements(all)
 	}
-	way.obstacles = append(way.obstacles, sentence)
+	if ip.Holder != "" && way.hasEligibleStandby && len(working) == 0 && o.Paused == nil {
+		way.poorStandbys = sentence // Placement may move the address to such a member all the same.
+	} else {
+		way.obstacles = append(way.obstacles, sentence)
+	}
 	return working
 }
 
@@ -142,6 +144,9 @@ func (o *outage) findStandbyFault(m view.Member, ip view.Address) (view.Finding,
 	case report.Certificate() == fsm.CertificateExpired,
 		slices.ContainsFunc(o.OfAddress(ip.IP).Verdict.Failing, isBrokenHere):
 		return view.NewSharedFinding(view.Backends, m.ID, "{subject} would fail the clients too"), true
+	case len(m.Lacks) > 0, m.PortFails:
+		return view.NewSharedFinding(view.Backends, m.ID, "{subject} cannot serve all that clients use").
+			Advise("check haproxy.cfg, and the state of the servers there"), true
 	}
 	return view.Finding{}, false
 }

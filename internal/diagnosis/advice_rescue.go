@@ -79,10 +79,14 @@ func (s *Facts) adviseOnManualMove() remedy.Advice {
 	targets := slices.DeleteFunc(s.rankStandbys(view.Address{}), func(m view.Member) bool {
 		return m.ClientsFail || m.State == view.StateFault || m.State == view.StateUnreachable
 	})
-	if advice := s.adviseOnPointing(stranded, targets, s.countRoom()); advice.Text != "" {
-		return remedy.Advise("to serve the clients now, %s", advice)
+	advice := s.adviseOnPointing(stranded, targets, s.countRoom())
+	switch {
+	case advice.Text == "":
+		return advice
+	case s.mayOthersHaveLeader(): // They may serve the clients, and would undo the move.
+		return remedy.Advise("try the site. If it is down, %s", advice)
 	}
-	return remedy.Advice{}
+	return remedy.Advise("to serve the clients now, %s", advice)
 }
 
 // describeMovesByHand returns a sentence for each member to which an operator has moved addresses in the cloud.

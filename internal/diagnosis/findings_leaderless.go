@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -124,6 +125,9 @@ func (s *Facts) noLeaderFinding() view.Finding {
 // seemsIsolated reports whether this node has no leader because it is cut off from members that are running.
 func (s *Facts) seemsIsolated() bool {
 	holderServes := slices.ContainsFunc(s.LostHolders, func(h view.LostHolder) bool { return h.Accepts })
+	if own, _ := s.Own(); own.Role == fsm.RoleWitness { // An address that does not answer may have lost its holder.
+		holderServes = holderServes && !slices.ContainsFunc(s.Addresses, func(ip view.Address) bool { return !ip.IsReached })
+	}
 	return s.Others != nil || s.hasNoNetwork() || (holderServes && !s.reachesAnyMachine())
 }
 

@@ -148,7 +148,16 @@ var stuckOutages = func() []stuckOutage {
 		},
 		{
 			"drained standby and a broken backend", rankedAndWitness, inTurn(onMachines(drain, 2), loseBackend),
-			[]string{"lb2 is drained"}, []operatorStep{undrain, transfer},
+			[]string{"lb2 is drained"}, []operatorStep{undrain},
+		},
+		{
+			"pause and broken servers", threeRanked, inTurn(pause, onMachines((*machine).breakAllBackends, 1)),
+			[]string{"paused"}, []operatorStep{{2, resume}},
+		},
+		{
+			"pause and a standby that lacks a backend", rankedAndWitness,
+			inTurn(pause, onMachines(func(m *machine) { m.setBackends(true, "api") }, 2), killHAProxy),
+			[]string{"lb2 cannot serve", "paused", "Start HAProxy on lb1"}, []operatorStep{{1, startHAProxy}},
 		},
 		{
 			"drain and pause", rankedAndWitness, inTurn(onMachines(drain, 2), pause, loseHolder),
@@ -259,6 +268,11 @@ func (m *machine) checkFirstFinding(outage stuckOutage) {
 			m.failf("%v does not advise %q as command %d:\n%s", m, step.command, i+1, text)
 		}
 	}
+	isTransfer := func(command string) bool { return strings.HasPrefix(command, "sudo buoy transfer") }
+	takesTransfer := slices.ContainsFunc(outage.steps, func(step operatorStep) bool { return isTransfer(step.command) })
+	if slices.ContainsFunc(notices[0].Commands, isTransfer) && !takesTransfer { // It would overrule placement.
+		m.failf("%v advises a needless transfer:\n%s", m, text)
+	}
 	isRepeated := func(n view.Notice) bool { return n.Code == notices[0].Code && n.Statement == notices[0].Statement }
 	if slices.ContainsFunc(notices[1:], isRepeated) {
 		m.failf("%v shows one fault several times: %v", m, notices)
@@ -323,6 +337,20 @@ func TestNoMoveIsPromisedWithoutAWriter(t *testing.T) {
 		text := status.DescribeWait(status.Addresses[0])
 		if strings.Contains(text, wait.Until.Local().Format(time.TimeOnly)) || !strings.Contains(text, "cannot move") {
 			s.failf("the status promises a move: %s", text)
+		}
+	})
+}
+
+// TestNoMoveIsPromisedToAPoorStandby cuts the holder off while the only standby has no server.
+func TestNoMoveIsPromisedToAPoorStandby(t *testing.T) {
+	withSite(t, rankedAndWitness, func(s *site) {
+		s.lb(2).breakAllBackends()
+		s.advance(alertDelay)
+		s.lb(1).setFaults(firewallShuts)
+		s.wantMoves(0, time.Minute)
+		text := s.lb(3).readStatus().Summarize()
+		if strings.Contains(text, "about to move") || !strings.Contains(text, "no working server") {
+			s.failf("the status does not say why the address stays: %s", text)
 		}
 	})
 }

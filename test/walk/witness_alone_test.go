@@ -123,3 +123,17 @@ func tellsOfOutage(title string) bool {
 	return strings.Contains(title, "not be served") || strings.Contains(title, "not served") ||
 		strings.Contains(title, "no machine has")
 }
+
+// TestLoneWitnessDoesNotBlameTheNetworkForADeadHolder has spread addresses, of which only some answer.
+func TestLoneWitnessDoesNotBlameTheNetworkForADeadHolder(t *testing.T) {
+	layout := shape{priorities: twoAndWitness.priorities, provider: hetzner, addresses: 4, spread: true}
+	withSite(t, layout, func(s *site) {
+		s.lb(3).setFaults(losesPrivateNetwork)
+		s.advance(20 * time.Second)
+		s.lb(2).powerOff()
+		s.advance(time.Minute)
+		if text := s.lb(3).readStatus().Summarize(); !strings.Contains(text, "ring back lb1 or lb2") {
+			s.failf("the witness does not ask for the balancers: %s", text)
+		}
+	})
+}
