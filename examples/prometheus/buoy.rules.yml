@@ -125,8 +125,8 @@ groups:
           runbook_url: https://github.com/buoy-lb/buoy/blob/main/docs/failures.md#the-address-does-not-answer
 
       # The metric counts each address, so the first half divides it by the number of addresses. With spread, a failover
-      # moves only some of them. So the second half counts how often the metric has risen and then rested for two
-      # minutes. last_over_time covers failed scrapes and changes of leader.
+      # moves only some of them. So the second half counts how often the metric has risen and then rested for a
+      # minute. last_over_time covers failed scrapes and changes of leader.
       - alert: BuoyFlapping
         expr: >-
           round(
@@ -136,8 +136,8 @@ groups:
           or resets(
             max by (cluster) (
               last_over_time(buoy_failover_duration_seconds_count[10m])
-              > bool last_over_time(buoy_failover_duration_seconds_count[10m] offset 2m)
-            )[1h:1m]
+              > bool last_over_time(buoy_failover_duration_seconds_count[10m] offset 1m)
+            )[1h:30s]
           ) >= 3
         labels: {severity: warning}
         annotations:

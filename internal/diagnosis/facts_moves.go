@@ -56,6 +56,10 @@ func (s *Facts) MeasureOutage(move fsm.Transition) time.Duration {
 	return 0
 }
 
+// maxRecurrenceDelay is how soon after a move a symptom must return to be part of the same outage. Placement remembers
+// it for longer.
+const maxRecurrenceDelay = time.Minute
+
 // IsRepeatedTrial reports whether move, which has just happened, is due to failing backends or probes that an earlier
 // move has not repaired. A hang does not count: it is remembered for hours, and a move ends it at least for a while.
 func (s *Facts) IsRepeatedTrial(move fsm.Transition) bool {
@@ -64,8 +68,14 @@ func (s *Facts) IsRepeatedTrial(move fsm.Transition) bool {
 		return false
 	}
 	return slices.ContainsFunc(s.Doubts, func(doubt fsm.Doubt) bool {
-		isAboutEarlierMove := doubt.Followed > 1 || !doubt.Move.Equal(move.At)
-		return doubt.IP == move.IP && doubt.Failure.Symptom == symptom && doubt.Followed > 0 && isAboutEarlierMove
+		if doubt.IP != move.IP || doubt.Failure.Symptom != symptom {
+			return false
+		}
+		if doubt.Move.Equal(move.At) { // The doubt has counted this move already.
+			return doubt.Followed > 1
+		}
+		began := move.At.Add(-move.Stages.Total())
+		return doubt.Followed > 0 && began.Sub(doubt.Move) <= maxRecurrenceDelay
 	})
 }
 

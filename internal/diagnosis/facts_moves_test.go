@@ -95,6 +95,7 @@ func TestWhichMovesAreRepeatedTrials(t *testing.T) {
 		"the second, already counted":      {fsm.ReasonDegraded, backends, followed(backends, 2, now), true},
 		"probes that fail again":           {fsm.ReasonCutOff, silence, followed(silence, 1, before), true},
 		"another symptom has followed":     {fsm.ReasonCutOff, silence, followed(backends, 1, before), false},
+		"a new outage after a trial":       {fsm.ReasonDegraded, backends, followed(backends, 1, now.Add(-time.Hour)), false},
 		"another address":                  {fsm.ReasonDegraded, backends, elsewhere, false},
 		"a second hang":                    {fsm.ReasonFault, hang, followed(hang, 1, before), false},
 		"a lost machine after a trial":     {fsm.MoveUnreachable, fsm.Failure{}, followed(backends, 1, before), false},

@@ -29,8 +29,11 @@ func newGroupKey(key alertKey, status *look) groupKey {
 // openAlert is an alert about a problem whose end has not been sent.
 type openAlert struct {
 	alert
-	// lasting is the number of states that the alert stands for, and whose problem has not ended.
+	// states are those that the alert has been about. lasting is the number of those for which it is still open.
+	states  []*alertState
 	lasting int
+	// recovered has the addresses whose problem has ended since the last mail.
+	recovered []netip.Addr
 }
 
 // newCommonAlert returns the alert that stands for all states of group, which are in the order of their addresses.
@@ -49,11 +52,11 @@ func newCommonAlert(group []*alertState, status *look) alert {
 }
 
 // markTold records that people know of the problems of group from the alert told.
-func markTold(group []*alertState, told alert, now time.Time, status *look) {
+func markTold(group []*alertState, told alert, now time.Time) {
 	told.status = view.Diagnosis{} // The alert may stay open for days.
-	open := &openAlert{alert: told, lasting: len(group)}
+	open := &openAlert{alert: told, states: group, lasting: len(group)}
 	for _, x := range group {
-		x.open, x.toldAt, x.holder = open, now, status.findAddress(x.address()).Holder
+		x.open, x.toldAt = open, now
 	}
 }
 
@@ -65,30 +68,49 @@ func (s *alertState) closeAlert() (isLast bool) {
 }
 
 // takeEnd records that the problem of x is over. If its alert stands for no other problem that lasts, it returns the
-// end of that alert.
+// end of that alert. If the alert is about clients, people also learn that some addresses have recovered, once no
+// further one is about to.
 func (q *alertQueue) takeEnd(x *alertState, status *look) (end alert, isDue bool) {
-	began := x.open.alert
-	if !x.closeAlert() {
+	open := x.open
+	open.recovered = append(open.recovered, x.address())
+	isLast := x.closeAlert()
+	if !isLast && (!isAboutClients(x.event.Kind) || slices.ContainsFunc(open.states, open.isAboutToEnd)) {
 		return alert{}, false
 	}
 	end = x.newAlert(status)
-	end.statement, end.loss, end.addresses, end.severity = began.statement, began.loss, began.addresses, began.severity
-	if x.address().IsValid() {
+	end.statement, end.loss, end.addresses, end.severity = open.statement, open.loss, open.addresses, open.severity
+	end.hasNoSubject = open.hasNoSubject
+	if !x.address().IsValid() {
+		return end, true
+	}
+	isOpenAgain := func(addr netip.Addr) bool { // Such an address gets a further alert.
 		key := newAlertKey(x.event)
-		end.addresses = slices.DeleteFunc(slices.Clone(began.addresses), func(addr netip.Addr) bool {
-			key.address = addr
-			return q.states[key] != nil && q.states[key].active // It has the problem again, and gets a further alert.
-		})
-		end.since, end.mayBeOlder = began.since, began.mayBeOlder
-		if end.addresses[0] == began.addresses[0] {
-			end.event.Subject, end.event.Address = began.event.Subject, began.event.Address
-			end.event.Reason = began.event.Reason
-		} else { // The words of the beginning are about an address that has the problem again.
-			end.statement = x.statement
-			end.addresses = slices.Insert(slices.DeleteFunc(end.addresses, x.isAbout), 0, x.address())
+		key.address = addr
+		again := q.states[key]
+		return again != nil && again.active && again.open != open
+	}
+	end.since, end.mayBeOlder = open.since, open.mayBeOlder
+	if isLast {
+		open.recovered = slices.Clone(open.addresses)
+	}
+	end.addresses, open.recovered = status.sortAddresses(slices.DeleteFunc(open.recovered, isOpenAgain)), nil
+	if isOpenAgain(newAlertKey(open.event).address) { // The subject and the words of the beginning would be untrue.
+		end.statement = x.statement
+		end.addresses = slices.Insert(slices.DeleteFunc(end.addresses, x.isAbout), 0, x.address())
+	} else {
+		end.event.Subject, end.event.Address, end.event.Reason = open.event.Subject, open.event.Address, open.event.Reason
+	}
+	for _, other := range open.states {
+		if other.open == open {
+			end.isPartialEnd, end.stillFailing = true, append(end.stillFailing, other.address())
 		}
 	}
 	return end, true
+}
+
+// isAboutToEnd reports whether o is open for x, whose problem seems to be over.
+func (o *openAlert) isAboutToEnd(x *alertState) bool {
+	return x.open == o && (!x.active || (x.lapse != nil && x.lapse.seen.isOver))
 }
 
 // address returns the floating IP for which s follows a problem, or the zero address.

@@ -42,13 +42,31 @@ func TestManyAddressesShareOneAlertAndOneEnd(t *testing.T) {
 			setHolders(q.status, "lb1", "lb1", "lb1", "lb1")
 			q.at(0, aboutAddresses(kind, fsm.PhaseBegan, 12)...)
 			q.at(9*time.Second, aboutAddresses(kind, fsm.PhaseBegan, 11, 10)...)
-			q.at(time.Minute, aboutAddresses(kind, fsm.PhaseOver, 10, 12)...)
+			q.at(81*time.Second, aboutAddresses(kind, fsm.PhaseOver, 10, 12)...)
 			q.at(90*time.Second, aboutAddresses(kind, fsm.PhaseOver, 11)...)
 			q.until(time.Hour)
 			q.wants("10s: "+want.began, "1m40s: "+want.over)
 			keys := want.severity + " 203.0.113.10 [203.0.113.10 203.0.113.11 203.0.113.12]"
 			wantsKeys(t, q.messages, keys, keys)
 		})
+	}
+}
+
+// TestPeopleLearnThatSomeAddressesAreServedAgain: only the last end is Over, and it has all addresses.
+func TestPeopleLearnThatSomeAddressesAreServedAgain(t *testing.T) {
+	q := newQueueTest(t)
+	setHolders(q.status, "lb1", "lb1", "lb1")
+	q.at(0, aboutAddresses(fsm.EventClientsGetErrors, fsm.PhaseBegan, 10, 11, 12)...)
+	q.at(time.Minute, aboutAddresses(fsm.EventClientsGetErrors, fsm.PhaseOver, 10, 12)...)
+	q.at(90*time.Second, aboutAddresses(fsm.EventClientsGetErrors, fsm.PhaseOver, 11)...)
+	q.until(time.Hour)
+	q.wants("10s: clients of "+threeAddresses+" get errors",
+		"1m10s: 203.0.113.10 and 1 other address are served again, after 1m0s, but not 203.0.113.11",
+		"1m40s: "+threeAddresses+" are served again, after 1m30s")
+	const all = "critical 203.0.113.10 [203.0.113.10 203.0.113.11 203.0.113.12]"
+	wantsKeys(t, q.messages, all, "critical 203.0.113.10 [203.0.113.11]", all)
+	if q.messages[1].Over || !q.messages[2].Over {
+		t.Errorf("over is %v, and then %v", q.messages[1].Over, q.messages[2].Over)
 	}
 }
 
@@ -116,7 +134,9 @@ func TestAnEndOmitsAnAddressThatHasFailedAgain(t *testing.T) {
 	q.at(2*time.Minute, aboutAddresses(fsm.EventClientsCutOff, fsm.PhaseBegan, 11)...)
 	q.at(3*time.Minute, aboutAddresses(fsm.EventClientsCutOff, fsm.PhaseOver, 10)...)
 	q.until(time.Hour)
-	q.wants("10s: clients do not reach 203.0.113.10 and 1 other address", "2m10s: clients do not reach 203.0.113.11",
+	q.wants("10s: clients do not reach 203.0.113.10 and 1 other address",
+		"1m10s: clients reach 203.0.113.11 again, after 1m0s, but not 203.0.113.10",
+		"2m10s: clients do not reach 203.0.113.11",
 		"3m10s: clients reach 203.0.113.10 again, after 3m0s")
 }
 

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -50,7 +51,6 @@ func (s *alertState) followLapsedProblem(now time.Time, status *look) {
 	case seen.isOver && now.Sub(l.seenSince) >= timesToFind[s.event.Kind]:
 		s.lapse, s.active, s.changedAt, s.endDueAt = nil, false, l.seenSince, now
 		s.event.At, s.event.Term, s.event.Leader = l.seenSince, status.Raft.Term, status.Raft.Leader
-		s.holder = status.findAddress(s.address()).Holder
 	case seen.isSentByOther && (!s.isLastingFinding() || now.Sub(l.seenSince) >= findingTime):
 		s.lapse, s.active, s.changedAt = nil, false, now
 		s.closeAlert()
@@ -78,6 +78,9 @@ func viewProblem(e fsm.Event, status *look) problemView {
 	}
 }
 
+// justMovedTime is for how long a move may be the reason for an end that is due. That end has waited for settleTime.
+const justMovedTime = settleTime + 5*time.Second
+
 // mayHaveFollowedAddress reports whether the end of s is due, although its clients may still fail. A trial ends the
 // problem for the leader, and takes the leadership with it. The new holder needs a while to see errors.
 func (s *alertState) mayHaveFollowedAddress(status *look) bool {
@@ -85,8 +88,9 @@ func (s *alertState) mayHaveFollowedAddress(status *look) bool {
 		return false
 	}
 	_, exists := status.causes().Find(s.event)
-	hasMoved := status.findAddress(s.address()).Holder != s.holder
-	return exists || (hasMoved && s.event.Kind == fsm.EventClientsGetErrors)
+	ip := status.findAddress(s.address())
+	hasJustMoved := ip.Moving != nil || (ip.Since != nil && status.Time.Sub(*ip.Since).Abs() < justMovedTime)
+	return exists || (hasJustMoved && s.event.Kind == fsm.EventClientsGetErrors)
 }
 
 // followMovedProblem treats the problem of s, for which mayHaveFollowedAddress holds, as one that has lapsed.
@@ -124,7 +128,9 @@ func adoptAlert(group []*alertState, now time.Time, status *look) {
 	for _, x := range group {
 		x.since, x.mayBeOlder, x.times = status.toldByOthers[x.address()].since, false, 0
 	}
-	markTold(group, newCommonAlert(group, status), now, status)
+	told := newCommonAlert(group, status)
+	told.event.Subject = cmp.Or(status.toldByOthers[group[0].address()].Subject, told.event.Subject)
+	markTold(group, told, now)
 	for _, x := range group {
 		x.problems = []view.OutageProblem{{OutageCause: status.toldByOthers[x.address()].OutageCause}}
 	}

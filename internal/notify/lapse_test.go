@@ -114,6 +114,7 @@ func (s *threeMembers) moveTo(member string) {
 	s.locked(func() {
 		s.healthy.Addresses[0].Holder, s.healthy.Raft.Leader = member, member
 		s.healthy.Raft.Term++
+		s.healthy.Addresses[0].Since = new(time.Now())
 	})
 }
 

@@ -25,10 +25,22 @@ func asRoleEvent(e fsm.Event) fsm.Event {
 	return e
 }
 
-// hasOpenFault reports whether this node is in FAULT for a reason of its own, and has sent that.
-func (q *alertQueue) hasOpenFault() bool {
-	x := q.states[alertKey{kind: fsm.EventRole}]
-	return x != nil && x.active && x.open != nil
+// findOpenFault returns the alert that this node is in FAULT for a reason of its own, or nil if none is open.
+func (q *alertQueue) findOpenFault() *openAlert {
+	if x := q.states[alertKey{kind: fsm.EventRole}]; x != nil && x.active {
+		return x.open
+	}
+	return nil
+}
+
+// continueFault makes a, which is about a lost leader, a part of the open alert fault. Only the end of that FAULT ends
+// both, so they have the same subject, and that end has the severity of a. open is nil unless a is a beginning.
+func continueFault(fault *openAlert, a *alert, open *openAlert) {
+	fault.severity = fault.severity.Max(a.severity)
+	a.isPartialEnd, a.hasNoSubject = a.over, true
+	if open != nil {
+		open.hasNoSubject = true
+	}
 }
 
 // endLeaderlessOutage makes the end of the outage due, because this node has taken the address at now. If the next outage follows

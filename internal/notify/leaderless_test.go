@@ -1,6 +1,8 @@
 package notify
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -179,6 +181,24 @@ func TestTheEndOfAnOutageDoesNotEndAnOpenFault(t *testing.T) {
 	}
 	if m := testIdentity.newMessage(due[0]); m.Over || !strings.HasSuffix(m.Title, "but lb1 is still in FAULT") {
 		t.Errorf("%+v", m)
+	}
+}
+
+// TestAFaultThatHasGrownIntoAnOutageEndsAsOne: the pager gets the end of the FAULT, with the subject of the outage.
+func TestAFaultThatHasGrownIntoAnOutageEndsAsOne(t *testing.T) {
+	q := newQueueTest(t)
+	q.at(0, role(fsm.VRRPFault))
+	q.loseMajority(time.Minute, "lb2", silenceOthers)
+	q.at(2*time.Minute, leaderless("lb2", fsm.PhaseOver, fsm.VRRPFault))
+	q.at(3*time.Minute, role(fsm.VRRPBackup))
+	q.until(time.Hour)
+	var got []string
+	for _, m := range q.messages {
+		got = append(got, fmt.Sprintf("%s %q %v", m.Severity, m.Subject, m.Over))
+	}
+	want := []string{`warning "" false`, `critical "" false`, `critical "" false`, `critical "" true`}
+	if !slices.Equal(got, want) {
+		t.Errorf("severity, subject and over are %q, want %q", got, want)
 	}
 }
 

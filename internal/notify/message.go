@@ -57,6 +57,9 @@ func (id Identity) newMessage(a alert) message {
 		id: rand.Text(), madeAt: time.Now(), key: newAlertKey(a.event), isEnd: a.over,
 		tellsOfOutage: len(a.problems) > 0,
 	}
+	if len(a.stillFailing) > 0 { // The message is not Over for these.
+		m.Addresses = a.stillFailing
+	}
 	if e.Kind == fsm.EventRole {
 		m.State = string(e.State)
 	}
@@ -68,7 +71,7 @@ func (a alert) nameSubject() string {
 	switch {
 	case a.event.Subject != "" && !isLeaderless(a.event):
 		return a.event.Subject
-	case len(a.addresses) > 0:
+	case len(a.addresses) > 0 && !a.hasNoSubject:
 		return a.addresses[0].String()
 	}
 	return ""

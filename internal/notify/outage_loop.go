@@ -84,6 +84,7 @@ func (a *Alerts) sendOutageAlert(id Identity, now time.Time, status view.Diagnos
 	a.addOtherAlerts(&own, func(alertKey) bool { return true })
 	answers[id.Node] = own
 	a.outage.recordGoodNews(time.Now(), answers)
+	a.outage.recordAdoptions(time.Now(), answers)
 	if a.outage.chooseStep(now, status).step == stepWait {
 		return // If it took over the others' causes now, members whose views differ would answer each other for ever.
 	}

@@ -46,7 +46,10 @@ func describeClientsAlert(a alert) string {
 		return fmt.Sprintf("the problem of %s has changed after %v: %s", addresses, a.length(), cause)
 	case a.over:
 		a.since = cmp.Or(a.outageSince, a.since)
-		return fmt.Sprintf("%s, after %v", title, a.length())
+		title = fmt.Sprintf("%s, after %v", title, a.length())
+		if len(a.stillFailing) > 0 {
+			title += ", but not " + view.NameAddresses(a.stillFailing, "or")
+		}
 	case len(a.problems) > 0 && !a.problems[0].IsCertain:
 		return fmt.Sprintf("clients may not be served at %s: %s", addresses, describeCause(a.problems[0].Finding))
 	}

@@ -30,6 +30,8 @@ type outageWatch struct {
 	toldAt time.Time
 	// toldServedAt is when an alert of another kind has last said that clients are served, as far as this member knows.
 	toldServedAt time.Time
+	// askedAt is when this member has last asked the others.
+	askedAt time.Time
 }
 
 // areClientsServed reports whether the last look has shown no cause of an outage.
@@ -63,7 +65,28 @@ func (w *outageWatch) prepareStep(now time.Time, status view.Diagnosis) bool {
 	w.changes = slices.DeleteFunc(w.changes, func(change verdictChange) bool { return change.at.Before(choice.since) })
 	// While an end waits, only the others know whether another kind of alert has said that clients are served.
 	isHeld := slices.ContainsFunc(w.told, func(t toldCause) bool { return t.IsFlapping })
-	return choice.step != stepWait || (isHeld && !w.areClientsServed())
+	// And only they know whether a new leader has adopted such an alert.
+	mayBeAdopted := now.Sub(w.askedAt) >= settleTime &&
+		slices.ContainsFunc(w.told, func(t toldCause) bool { return t.Sender != "" && t.Code != view.NoLeader })
+	return choice.step != stepWait || (isHeld && !w.areClientsServed()) || mayBeAdopted
+}
+
+// recordAdoptions records which member will now send the end of each cause that another kind of alert has told.
+func (w *outageWatch) recordAdoptions(now time.Time, answers map[string]Answer) {
+	w.askedAt = now
+	newest := map[view.OutageCause]toldCause{}
+	for _, answer := range answers {
+		for _, t := range setBeginnings(answer.ToldOtherwise, now) {
+			if t.Code != view.NoLeader && t.sentAt.After(newest[t.OutageCause].sentAt) {
+				newest[t.OutageCause] = t
+			}
+		}
+	}
+	for i, t := range w.told {
+		if adopted, isOpen := newest[t.OutageCause]; isOpen && t.Sender != "" && adopted.Sender != t.Sender {
+			w.told[i].Sender, w.told[i].sentAt = adopted.Sender, adopted.sentAt
+		}
+	}
 }
 
 // chooseStep gathers the facts for chooseOutageStep.
@@ -177,6 +200,9 @@ func (w *outageWatch) takeAlert(
 		due.wasFlapping = slices.ContainsFunc(ended, func(t toldCause) bool { return t.IsFlapping })
 		due.isPartialEnd = slices.ContainsFunc(w.told, func(t toldCause) bool { return t.Sender == "" })
 		due.problems, due.event.Reason = status.ListOutageProblems(), status.Verdict()
+		if due.isPartialEnd {
+			due.stillFailing = newLook(status).listAddressesOf(due.problems)
+		}
 		return due, true
 	default:
 		return alert{}, false

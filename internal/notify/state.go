@@ -29,10 +29,9 @@ type alertState struct {
 	missedSeverity view.Severity
 
 	// open is nil unless the last alert has said that the problem exists. Several states may share it. toldAt is when
-	// the problem was last told, or has returned before its end was sent. holder had its address then.
+	// the problem was last told, or has returned before its end was sent.
 	open   *openAlert
 	toldAt time.Time
-	holder string
 	// problems are those behind the verdict of which the title of the last alert has told.
 	problems []view.OutageProblem
 

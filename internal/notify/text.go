@@ -108,7 +108,7 @@ func (a alert) describePresent() (lines []string) {
 	case len(a.status.Addresses) > 0 && !isLeaderless(a.event): // The first line has said what clients get.
 		lines = append(lines, "Now: "+a.status.Headline()+".")
 	}
-	if listed := a.addresses[:len(a.addresses)-len(a.stillMoving)]; len(a.addresses) > 1 {
+	if listed := a.addresses[:len(a.addresses)-len(a.stillMoving)]; len(a.addresses) > 1 && !a.isPartialEnd {
 		names := formatAddresses(listed[:min(len(listed), maxListedAddresses)])
 		if more := len(listed) - maxListedAddresses; more > 0 {
 			names += fmt.Sprintf(" and %d more", more)

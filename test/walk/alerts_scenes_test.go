@@ -107,6 +107,26 @@ var alertScenes = []alertScene{
 		},
 	},
 
+	{"the member that has adopted an alert is lost", withoutChecks(threeRanked), func(s *site) {
+		s.forEachMember((*machine).breakAllBackends)
+		s.advance(130 * time.Second)
+		s.forEachMember((*machine).repair)
+		s.leader().powerOff()
+	}, []string{
+		"critical: clients of IPS get errors", "warning: lb2 has taken IPS from lb1",
+		"warning: lb. has taken IPS from lb3", "warning: lb3 does not answer",
+		`critical: clients are served again, after 2m\d+s`,
+	}},
+
+	{"one address recovers, and another does not", []shape{insideSecond}, func(s *site) {
+		s.setFaultsOnAll(firewallShuts)
+		s.setInsideSwitch(false)
+		s.advance(time.Minute)
+		s.setFaultsOnAll(func(f *faults) { f.public = publicWorks })
+	}, []string{
+		"critical: clients do not reach IPS", `critical: clients reach 203.0.113.10 again, after 5\ds, but not 10.115.0.100`,
+	}},
+
 	{"the token is revoked, and the holder is lost", []shape{threeRanked}, func(s *site) {
 		s.setAllTokens(false)
 		s.lb(1).powerOff()
