@@ -80,7 +80,7 @@ func TestWhichMovesAreRepeatedTrials(t *testing.T) {
 	followed := func(failure fsm.Failure, times int, lastMove time.Time) fsm.Doubt {
 		return fsm.Doubt{IP: ip, Failure: failure, Followed: times, Move: lastMove}
 	}
-	before := now.Add(-time.Minute)
+	before, longAgo := now.Add(-time.Minute), now.Add(-5*time.Minute)
 	elsewhere := followed(backends, 1, before)
 	elsewhere.IP = ip.Next()
 	for name, tc := range map[string]struct {
@@ -95,7 +95,7 @@ func TestWhichMovesAreRepeatedTrials(t *testing.T) {
 		"the second, already counted":      {fsm.ReasonDegraded, backends, followed(backends, 2, now), true},
 		"probes that fail again":           {fsm.ReasonCutOff, silence, followed(silence, 1, before), true},
 		"another symptom has followed":     {fsm.ReasonCutOff, silence, followed(backends, 1, before), false},
-		"a new outage after a trial":       {fsm.ReasonDegraded, backends, followed(backends, 1, now.Add(-time.Hour)), false},
+		"a new outage":                     {fsm.ReasonDegraded, backends, followed(backends, 1, longAgo), false},
 		"another address":                  {fsm.ReasonDegraded, backends, elsewhere, false},
 		"a second hang":                    {fsm.ReasonFault, hang, followed(hang, 1, before), false},
 		"a lost machine after a trial":     {fsm.MoveUnreachable, fsm.Failure{}, followed(backends, 1, before), false},

@@ -126,7 +126,8 @@ func (s *Facts) noLeaderFinding() view.Finding {
 func (s *Facts) seemsIsolated() bool {
 	holderServes := slices.ContainsFunc(s.LostHolders, func(h view.LostHolder) bool { return h.Accepts })
 	if own, _ := s.Own(); own.Role == fsm.RoleWitness { // An address that does not answer may have lost its holder.
-		holderServes = holderServes && !slices.ContainsFunc(s.Addresses, func(ip view.Address) bool { return !ip.IsReached })
+		isUnreached := func(ip view.Address) bool { return !ip.IsReached }
+		holderServes = holderServes && !slices.ContainsFunc(s.Addresses, isUnreached)
 	}
 	return s.Others != nil || s.hasNoNetwork() || (holderServes && !s.reachesAnyMachine())
 }

@@ -210,8 +210,8 @@ func (a *Alerts) sendDueAlerts(ctx context.Context, id Identity, cluster Cluster
 	}
 }
 
-// enqueueAlert passes an alert to each destination that wants it. The caller has the lock, so that no Answer takes the alert for one
-// that has arrived.
+// enqueueAlert passes an alert to each destination that wants it. The caller has the lock, so that no Answer takes
+// the alert for one that has arrived.
 func (a *Alerts) enqueueAlert(id Identity, due alert) {
 	m := id.newMessage(due)
 	a.log.Debug("alert", "kind", m.Kind, "over", m.Over, "title", m.Title, "reason", m.Reason)
@@ -253,7 +253,7 @@ func (a *Alerts) replaceDestinations(ctx context.Context, next []*destination) {
 				old.log.Warn("its target was removed: an alert was not sent", "title", m.Title)
 			}
 			for _, d := range receivers {
-				if !slices.ContainsFunc(d.waiting, m.isSame) { // The same alert may have waited for several removed destinations.
+				if !slices.ContainsFunc(d.waiting, m.isSame) { // It may have waited for several of the removed.
 					d.enqueueMessage(m)
 				}
 			}

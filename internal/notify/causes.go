@@ -12,7 +12,8 @@ import (
 
 // faultCodes are the codes of the findings that may say why a member is in FAULT.
 var faultCodes = []view.Code{
-	view.FailedCheck, view.Ineligible, view.HolderDown, view.NoServer, view.Bridged, view.HAProxyLines, view.PortsChanged,
+	view.FailedCheck, view.Ineligible, view.HolderDown, view.NoServer, view.Bridged,
+	view.HAProxyLines, view.PortsChanged,
 }
 
 // addFacts adds to a, which is the beginning of a problem, what status says about that problem.

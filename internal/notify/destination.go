@@ -87,7 +87,9 @@ func (d *destination) enqueueMessage(m message) {
 	d.waiting = append(d.waiting, m)
 	if len(d.waiting) > maxAlerts {
 		rank := func(each message) int { return slices.Index(view.Severities, each.Severity) }
-		dropped := slices.MinFunc(d.waiting, func(a, b message) int { return cmp.Or(rank(a)-rank(b), a.At.Compare(b.At)) })
+		dropped := slices.MinFunc(d.waiting, func(a, b message) int {
+			return cmp.Or(rank(a)-rank(b), a.At.Compare(b.At))
+		})
 		d.log.Error("too many alerts are waiting: the oldest is dropped", "title", dropped.Title)
 		d.waiting = slices.DeleteFunc(d.waiting, dropped.isSame)
 	}

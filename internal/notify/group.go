@@ -32,8 +32,9 @@ type openAlert struct {
 	// states are those that the alert has been about. lasting is the number of those for which it is still open.
 	states  []*alertState
 	lasting int
-	// recovered has the addresses whose problem has ended since the last mail.
-	recovered []netip.Addr
+	// recovered has the addresses whose problem has ended since the last mail. handedOver has those whose end another
+	// leader will send.
+	recovered, handedOver []netip.Addr
 }
 
 // newCommonAlert returns the alert that stands for all states of group, which are in the order of their addresses.
@@ -87,21 +88,23 @@ func (q *alertQueue) takeEnd(x *alertState, status *look) (end alert, isDue bool
 		key := newAlertKey(x.event)
 		key.address = addr
 		again := q.states[key]
-		return again != nil && again.active && again.open != open
+		return (again != nil && again.active && again.open != open) || slices.Contains(open.handedOver, addr)
 	}
 	end.since, end.mayBeOlder = open.since, open.mayBeOlder
 	if isLast {
 		open.recovered = slices.Clone(open.addresses)
 	}
 	end.addresses, open.recovered = status.sortAddresses(slices.DeleteFunc(open.recovered, isOpenAgain)), nil
-	if isOpenAgain(newAlertKey(open.event).address) { // The subject and the words of the beginning would be untrue.
+	if isOpenAgain(newAlertKey(open.event).address) { // The beginning's subject and words would be untrue.
 		end.statement = x.statement
 		end.addresses = slices.Insert(slices.DeleteFunc(end.addresses, x.isAbout), 0, x.address())
 	} else {
-		end.event.Subject, end.event.Address, end.event.Reason = open.event.Subject, open.event.Address, open.event.Reason
+		end.event.Subject, end.event.Address = open.event.Subject, open.event.Address
+		end.event.Reason = open.event.Reason
 	}
 	for _, other := range open.states {
-		if other.open == open {
+		isAdopted := isAboutClients(x.event.Kind) && slices.Contains(open.handedOver, other.address())
+		if other.open == open || isAdopted {
 			end.isPartialEnd, end.stillFailing = true, append(end.stillFailing, other.address())
 		}
 	}

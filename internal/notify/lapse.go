@@ -11,8 +11,9 @@ import (
 
 // This file passes an open alert from one leader to the next.
 
-// lapse is what a node knows about a problem that it has sent as the leader, after it has stopped leading. No event will end that
-// problem, and the next leader ends only what it has sent itself, or adopted. So the node looks at the leader's status now and then.
+// lapse is what a node knows about a problem that it has sent as the leader, after it has stopped leading. No event
+// will end that problem, and the next leader ends only what it has sent itself, or adopted. So the node looks at the
+// leader's status now and then.
 type lapse struct {
 	checkAt time.Time
 	// seen is what each look has shown since seenSince.
@@ -53,6 +54,7 @@ func (s *alertState) followLapsedProblem(now time.Time, status *look) {
 		s.event.At, s.event.Term, s.event.Leader = l.seenSince, status.Raft.Term, status.Raft.Leader
 	case seen.isSentByOther && (!s.isLastingFinding() || now.Sub(l.seenSince) >= findingTime):
 		s.lapse, s.active, s.changedAt = nil, false, now
+		s.open.handedOver = append(s.open.handedOver, s.address())
 		s.closeAlert()
 	}
 }
@@ -115,8 +117,8 @@ func (q *alertQueue) needsOthersAlerts(now time.Time) bool {
 // isToldByOther reports whether another member has an open alert about the problem of x.
 func isToldByOther(x *alertState, status *look) bool {
 	told, isOpen := status.toldByOthers[x.address()]
-	return isOpen && isAboutClients(x.event.Kind) &&
-		slices.ContainsFunc(listProblemsBehind(x.event, status), func(p view.OutageProblem) bool { return p.Code == told.Code })
+	isTold := func(problem view.OutageProblem) bool { return problem.Code == told.Code }
+	return isOpen && isAboutClients(x.event.Kind) && slices.ContainsFunc(listProblemsBehind(x.event, status), isTold)
 }
 
 // adoptAlert takes over the alert that a former leader has sent about states of group. This node then sends only its

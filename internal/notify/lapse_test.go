@@ -168,3 +168,16 @@ func TestATrialThatHelpsEndsTheOutage(t *testing.T) {
 		s.wants("20s lb1: clients of 203.0.113.10 get errors", "1m20s lb1: 203.0.113.10 is served again, after 50s")
 	})
 }
+
+func TestAnEndDoesNotCoverAnAddressThatTheNextLeaderHasTakenOver(t *testing.T) {
+	q := newQueueTest(t)
+	setHolders(q.status, "lb1", "lb1")
+	q.at(0, aboutAddresses(fsm.EventClientsCutOff, fsm.PhaseBegan, 10, 11)...)
+	q.showLeader(time.Minute, "lb2", true)
+	setHolders(q.status, "lb2", "lb2")
+	q.status.Warn(view.NewFinding(view.ClientsCutOff, "it lasts").At(testIP(11)))
+	q.at(time.Minute, aboutAddresses(fsm.EventClientsCutOff, fsm.PhaseLapsed, 10, 11)...)
+	q.until(time.Hour)
+	q.wants("10s: clients do not reach 203.0.113.10 and 1 other address",
+		"2m10s: clients reach 203.0.113.10 again, after 1m10s, but not 203.0.113.11")
+}

@@ -33,12 +33,17 @@ func (w *moveWatch) recordMove(x *alertState, e fsm.Event, now time.Time) {
 	x.times++
 	addr := x.address()
 	from, isAnnounced := w.announced[addr]
-	if isAnnounced && from == e.From && now.Sub(w.progressAt) < view.SlowMoveThreshold {
+	if isAnnounced && from == e.From && w.isProgressing(now) {
 		x.active, w.progressAt = false, now
 		x.countAlert(w.sentAt)
 	}
 	delete(w.announced, addr)
 	delete(w.awaited, addr)
+}
+
+// isProgressing reports whether the announced addresses are still arriving at now.
+func (w *moveWatch) isProgressing(now time.Time) bool {
+	return now.Sub(w.progressAt) < view.SlowMoveThreshold
 }
 
 // delay returns when an alert about a move is due that would otherwise be due at dueAt.
@@ -125,7 +130,7 @@ func (w *moveWatch) listExpected(group []*alertState, status *look) (expected []
 	}
 	from := group[0].event.From
 	for _, ip := range status.Addresses {
-		if _, isAnnounced := w.announced[ip.IP]; isAnnounced && group[0].since.Sub(w.progressAt) < view.SlowMoveThreshold {
+		if _, isAnnounced := w.announced[ip.IP]; isAnnounced && w.isProgressing(group[0].since) {
 			continue
 		}
 		holder, isMember := status.Member(ip.Holder)
@@ -136,7 +141,8 @@ func (w *moveWatch) listExpected(group []*alertState, status *look) (expected []
 		case ip.Holder == status.Self: // The leader may be ahead of this node's log.
 			isExpected = from == status.Self || ip.Since == nil || (firstSince != nil && !ip.Since.Before(*firstSince))
 		case w.isSpread: // The order may not be in the log yet.
-			isExpected = ip.Holder == from && holder.CannotServe() && ip.Succession != nil && ip.Succession.To == status.Self
+			isNext := ip.Succession != nil && ip.Succession.To == status.Self
+			isExpected = ip.Holder == from && holder.CannotServe() && isNext
 		default:
 			isExpected = ip.Holder == from || !isMember
 		}
@@ -158,7 +164,7 @@ func (w *moveWatch) announce(a *alert, expected []view.Address, now time.Time) {
 		default:
 			a.stillMoving = append(a.stillMoving, ip.IP)
 		}
-		if w.announced == nil || now.Sub(w.progressAt) >= view.SlowMoveThreshold {
+		if w.announced == nil || !w.isProgressing(now) {
 			w.announced = map[netip.Addr]string{}
 		}
 		w.announced[ip.IP], w.sentAt, w.progressAt = a.event.From, now, now

@@ -101,7 +101,8 @@ func TestAProblemAndItsEndHaveOneSeverity(t *testing.T) {
 		view.SeverityInfo: {finding(string(view.Damped), "lb2", "")},
 		view.SeverityWarning: {
 			away(""), finding(string(view.Paused), "", ""), finding(string(view.CannotWrite), "lb2", ""),
-			{Kind: fsm.EventBridged, Subject: "lb2"}, {Kind: fsm.EventCertificate, Subject: "lb2"},
+			{Kind: fsm.EventBridged, Subject: "lb2"},
+			{Kind: fsm.EventCertificate, Subject: "lb2"},
 			{Kind: fsm.EventRole},
 		},
 		view.SeverityCritical: {clientsGetErrors(""), {Kind: fsm.EventClientsCutOff, Subject: "203.0.113.10"}},

@@ -86,7 +86,8 @@ func (a alert) selectCauses() (selected []view.Finding) {
 	var seen []view.Finding
 	for _, f := range candidates {
 		isSameFault := func(other view.Finding) bool {
-			return f.Code == other.Code && f.Member == other.Member && (f.Cause == other.Cause || f.Address != other.Address)
+			isAlike := f.Cause == other.Cause || f.Address != other.Address // A Cause may name the address.
+			return f.Code == other.Code && f.Member == other.Member && isAlike
 		}
 		if len(selected) == maxCauses || slices.ContainsFunc(seen, isSameFault) {
 			continue

@@ -3,7 +3,7 @@ package notify
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,7 +84,7 @@ func (a alert) appendAddresses(what string) string {
 	if len(a.addresses) == 0 || (len(a.addresses) == 1 && len(a.status.Addresses) <= 1) {
 		return what
 	}
-	namesFirst := regexp.MustCompile(`(^|\s)` + regexp.QuoteMeta(a.addresses[0].String()) + `($|[\s,])`).MatchString(what)
+	namesFirst := slices.Contains(strings.Fields(strings.ReplaceAll(what, ",", " ")), a.addresses[0].String())
 	if namesFirst && len(a.addresses) == 1 {
 		return what
 	}

@@ -15,8 +15,9 @@ import (
 // kindTest is the kind of an alert that an operator sends to test the targets.
 const kindTest fsm.EventKind = "test"
 
-// Test sends an alert to each target once, whatever its least severity, and reports each answer as it comes. e has the leader and the term. The
-// error says how many targets have not accepted it. Mails take turns, as they do for any alert: see mailAccount.
+// Test sends an alert to each target once, whatever its least severity, and reports each answer as it comes. e has the
+// leader and the term. The error says how many targets have not accepted it. Mails take turns, as they do for any
+// alert: see mailAccount.
 func (a *Alerts) Test(ctx context.Context, id Identity, e fsm.Event, report func(string)) error {
 	targets := a.listDestinations()
 	if len(targets) == 0 {

@@ -105,7 +105,9 @@ var Meanings = map[Code]Meaning{
 	},
 	Contested: {
 		Health: HealthWarning, Harm: ClientsMayFail,
-		Alert: Alert{fsm.EventExternalChange, "something else keeps moving %s away", "%s [is|are] no longer being moved away"},
+		Alert: Alert{
+			fsm.EventExternalChange, "something else keeps moving %s away", "%s [is|are] no longer being moved away",
+		},
 	},
 	Certificate: {
 		Health: HealthWarning, Harm: ClientsMayFail, Doctor: DoctorWeighsUp,

@@ -125,6 +125,7 @@ func (s *alertScene) wantMailsWithin(limit, criticalCount int) (critical []whole
 			s.t.Errorf("the subject %q has no severity", mail.subject)
 		case view.SeverityCritical:
 			critical = append(critical, mail)
+		case view.SeverityInfo, view.SeverityWarning:
 		}
 	}
 	if len(critical) != criticalCount {

@@ -124,7 +124,8 @@ var alertScenes = []alertScene{
 		s.advance(time.Minute)
 		s.setFaultsOnAll(func(f *faults) { f.public = publicWorks })
 	}, []string{
-		"critical: clients do not reach IPS", `critical: clients reach 203.0.113.10 again, after 5\ds, but not 10.115.0.100`,
+		"critical: clients do not reach IPS",
+		`critical: clients reach 203.0.113.10 again, after 5\ds, but not 10.115.0.100`,
 	}},
 
 	{"the token is revoked, and the holder is lost", []shape{threeRanked}, func(s *site) {
