@@ -118,6 +118,11 @@ func (o *outage) explain(f view.Finding) view.Finding {
 	} else {
 		f, moves = addSentences(f, plan.promise), o.listShortcuts(way, plan, transfer)
 	}
+	if holder, _ := o.Member(ip.Holder); holder.Eligible && way.standby.Drain != nil && len(moves) > 0 {
+		// Only placement can tell whether the standby would serve better, and only after the drain.
+		const next = ". If the address then stays, the status has the next step: %s"
+		moves[len(moves)-1] = moves[len(moves)-1].Append(next, remedy.Command("sudo buoy status"))
+	}
 	advice := o.orderSteps(f, moves, plan, way)
 	if advice = o.joinSteps(". ", advice, plan.prevention); advice.Text != f.Remedy {
 		f = f.WithAdvice(advice)

@@ -77,7 +77,7 @@ func (o *outage) findCourse(f view.Finding, ip view.Address, way escape) course 
 		return useless("So far, no other balancer is known to do better")
 	case ip.Wait != nil:
 		return o.findCourseOfWait(ip, "")
-	case way.poorStandbys != "":
+	case way.poorStandbys != "" && !way.cannotWrite:
 		return useless(way.poorStandbys)
 	}
 	return course{promise: way.describeMove(), isOverdue: way.isOverdue}

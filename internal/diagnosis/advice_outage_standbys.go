@@ -118,6 +118,7 @@ func (s *Facts) rankStandbys(ip view.Address) []view.Member {
 func (o *outage) findStandbyFault(m view.Member, ip view.Address) (view.Finding, bool) {
 	facts := o.OfMember(m.ID)
 	report := facts.Report
+	holder, _ := o.Member(ip.Holder)
 	failsRequests := func(c fsm.Check) bool {
 		return needsAttention(c) && (c.Cause == fsm.CauseNoBackends || c.Cause == fsm.CauseOnlyErrors)
 	}
@@ -144,7 +145,7 @@ func (o *outage) findStandbyFault(m view.Member, ip view.Address) (view.Finding,
 	case report.Certificate() == fsm.CertificateExpired,
 		slices.ContainsFunc(o.OfAddress(ip.IP).Verdict.Failing, isBrokenHere):
 		return view.NewSharedFinding(view.Backends, m.ID, "{subject} would fail the clients too"), true
-	case len(m.Lacks) > 0, m.PortFails:
+	case m.PortFails, len(m.Lacks) > 0 && holder.State != view.StateUnreachable: // A lost holder serves even less.
 		return view.NewSharedFinding(view.Backends, m.ID, "{subject} cannot serve all that clients use").
 			Advise("check haproxy.cfg, and the state of the servers there"), true
 	}

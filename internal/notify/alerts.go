@@ -201,6 +201,10 @@ func (a *Alerts) sendDueAlerts(ctx context.Context, id Identity, cluster Cluster
 	for _, alert := range a.queue.takeDueAlerts(now, status) {
 		if alert.over && isAboutClients(alert.event.Kind) {
 			whole := a.outage.history.findOutage(alert.addresses[0], alert.since, alert.until)
+			for _, addr := range alert.addresses[1:] {
+				span := a.outage.history.findOutage(addr, alert.since, alert.until)
+				whole.began, whole.ended = earlier(whole.began, span.began), later(whole.ended, span.ended)
+			}
 			alert.outageSince, alert.until = whole.began, whole.ended
 			if len(alert.problems) == 0 {
 				a.saidServedAt = time.Now()

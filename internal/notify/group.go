@@ -32,6 +32,8 @@ type openAlert struct {
 	// states are those that the alert has been about. lasting is the number of those for which it is still open.
 	states  []*alertState
 	lasting int
+	// hasPartialEnd says that people have learned of some recovered addresses. They do so only once.
+	hasPartialEnd bool
 	// recovered has the addresses whose problem has ended since the last mail. handedOver has those whose end another
 	// leader will send.
 	recovered, handedOver []netip.Addr
@@ -69,16 +71,17 @@ func (s *alertState) closeAlert() (isLast bool) {
 }
 
 // takeEnd records that the problem of x is over. If its alert stands for no other problem that lasts, it returns the
-// end of that alert. If the alert is about clients, people also learn that some addresses have recovered, once no
+// end of that alert. If the alert is about clients, people also learn when the first addresses have recovered, and no
 // further one is about to.
 func (q *alertQueue) takeEnd(x *alertState, status *look) (end alert, isDue bool) {
 	open := x.open
 	open.recovered = append(open.recovered, x.address())
 	isLast := x.closeAlert()
-	if !isLast && (!isAboutClients(x.event.Kind) || slices.ContainsFunc(open.states, open.isAboutToEnd)) {
+	mayEndInPart := isAboutClients(x.event.Kind) && !open.hasPartialEnd
+	if !isLast && (!mayEndInPart || slices.ContainsFunc(open.states, open.isAboutToEnd)) {
 		return alert{}, false
 	}
-	end = x.newAlert(status)
+	end, open.hasPartialEnd = x.newAlert(status), !isLast
 	end.statement, end.loss, end.addresses, end.severity = open.statement, open.loss, open.addresses, open.severity
 	end.hasNoSubject = open.hasNoSubject
 	if !x.address().IsValid() {
@@ -103,7 +106,8 @@ func (q *alertQueue) takeEnd(x *alertState, status *look) (end alert, isDue bool
 		end.event.Reason = open.event.Reason
 	}
 	for _, other := range open.states {
-		isAdopted := isAboutClients(x.event.Kind) && slices.Contains(open.handedOver, other.address())
+		isAdopted := isAboutClients(x.event.Kind) && slices.Contains(open.handedOver, other.address()) &&
+			len(status.listProblemsAt([]netip.Addr{other.address()})) > 0
 		if other.open == open || isAdopted {
 			end.isPartialEnd, end.stillFailing = true, append(end.stillFailing, other.address())
 		}

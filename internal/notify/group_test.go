@@ -52,19 +52,20 @@ func TestManyAddressesShareOneAlertAndOneEnd(t *testing.T) {
 	}
 }
 
-// TestPeopleLearnThatSomeAddressesAreServedAgain: only the last end is Over, and it has all addresses.
+// TestPeopleLearnThatSomeAddressesAreServedAgain: they do so once. Only the last end is Over, and it has all addresses.
 func TestPeopleLearnThatSomeAddressesAreServedAgain(t *testing.T) {
 	q := newQueueTest(t)
 	setHolders(q.status, "lb1", "lb1", "lb1")
 	q.at(0, aboutAddresses(fsm.EventClientsGetErrors, fsm.PhaseBegan, 10, 11, 12)...)
-	q.at(time.Minute, aboutAddresses(fsm.EventClientsGetErrors, fsm.PhaseOver, 10, 12)...)
+	q.at(time.Minute, aboutAddresses(fsm.EventClientsGetErrors, fsm.PhaseOver, 10)...)
+	q.at(75*time.Second, aboutAddresses(fsm.EventClientsGetErrors, fsm.PhaseOver, 12)...)
 	q.at(90*time.Second, aboutAddresses(fsm.EventClientsGetErrors, fsm.PhaseOver, 11)...)
 	q.until(time.Hour)
 	q.wants("10s: clients of "+threeAddresses+" get errors",
-		"1m10s: 203.0.113.10 and 1 other address are served again, after 1m0s, but not 203.0.113.11",
+		"1m10s: 203.0.113.10 is served again, after 1m0s, but not 203.0.113.11 or 1 other address",
 		"1m40s: "+threeAddresses+" are served again, after 1m30s")
 	const all = "critical 203.0.113.10 [203.0.113.10 203.0.113.11 203.0.113.12]"
-	wantsKeys(t, q.messages, all, "critical 203.0.113.10 [203.0.113.11]", all)
+	wantsKeys(t, q.messages, all, "critical 203.0.113.10 [203.0.113.11 203.0.113.12]", all)
 	if q.messages[1].Over || !q.messages[2].Over {
 		t.Errorf("over is %v, and then %v", q.messages[1].Over, q.messages[2].Over)
 	}

@@ -92,12 +92,12 @@ func (s *alertState) mayHaveFollowedAddress(status *look) bool {
 	_, exists := status.causes().Find(s.event)
 	ip := status.findAddress(s.address())
 	hasJustMoved := ip.Moving != nil || (ip.Since != nil && status.Time.Sub(*ip.Since).Abs() < justMovedTime)
-	return exists || (hasJustMoved && s.event.Kind == fsm.EventClientsGetErrors)
+	return exists || (hasJustMoved && s.event.Kind == fsm.EventClientsGetErrors && !s.hasWaitedForMove)
 }
 
 // followMovedProblem treats the problem of s, for which mayHaveFollowedAddress holds, as one that has lapsed.
 func (s *alertState) followMovedProblem(now time.Time, status *look) {
-	s.active, s.lapse = true, &lapse{}
+	s.active, s.lapse, s.hasWaitedForMove = true, &lapse{}, true
 	s.followLapsedProblem(now, status)
 	if s.lapse.seen.isOver {
 		s.lapse.seenSince = s.changedAt

@@ -36,8 +36,10 @@ func (q *alertQueue) findOpenFault() *openAlert {
 // continueFault makes a, which is about a lost leader, a part of the open alert fault. Only the end of that FAULT ends
 // both, so they have the same subject, and that end has the severity of a. open is nil unless a is a beginning.
 func continueFault(fault *openAlert, a *alert, open *openAlert) {
-	fault.severity = fault.severity.Max(a.severity)
 	a.isPartialEnd, a.hasNoSubject = a.over, true
+	if a.isPartialEnd {
+		fault.severity = fault.severity.Max(a.severity)
+	}
 	if open != nil {
 		open.hasNoSubject = true
 	}

@@ -35,6 +35,9 @@ type alertState struct {
 	// problems are those behind the verdict of which the title of the last alert has told.
 	problems []view.OutageProblem
 
+	// hasWaitedForMove says that the present end has already waited for a new holder. A move may be stuck for hours.
+	hasWaitedForMove bool
+
 	lapse      *lapse    // nil unless the problem has had its alert, and no event will end it
 	lookAt     time.Time // when to look again whether a member is still stopped cleanly; zero unless it was
 	wasOff     bool      // that member was stopped cleanly at the last look
@@ -56,7 +59,7 @@ func (s *alertState) recordProblem(e fsm.Event, now time.Time) {
 	}
 	s.event, s.lapse = e, nil
 	if e.Phase == fsm.PhaseBegan {
-		s.toldAt = now
+		s.toldAt, s.hasWaitedForMove = now, false
 	}
 	if e.Phase == fsm.PhaseLapsed && s.active {
 		s.lapse = &lapse{checkAt: now.Add(settleTime)}

@@ -118,6 +118,18 @@ var alertScenes = []alertScene{
 		`critical: clients are served again, after 2m\d+s`,
 	}},
 
+	{"an outage ends while a move is stuck", []shape{threeRanked}, func(s *site) {
+		s.changeAndPropagate(func() { s.writesFail = true })
+		s.lb(1).tryToDrain()
+		s.advance(20 * time.Second)
+		s.forEachMember((*machine).breakAllBackends)
+		s.advance(40 * time.Second)
+		s.repairAll()
+	}, []string{
+		"warning: IPS cannot be confirmed",
+		"critical: clients of IPS get errors", `critical: IPS is served again, after 3\ds`,
+	}},
+
 	{"one address recovers, and another does not", []shape{insideSecond}, func(s *site) {
 		s.setFaultsOnAll(firewallShuts)
 		s.setInsideSwitch(false)

@@ -32,9 +32,10 @@ type operatorStep struct {
 	command string
 }
 
-// The commands that the findings advise. pointInConsole stands for the step that has none.
+// The commands that the findings advise. The first two stand for steps that have none.
 const (
-	pointInConsole = ""
+	pointInConsole = "point the address in the console"
+	repairBackends = "repair the backends"
 	installToken   = "sudo buoy setup --token-file FILE"
 	resume         = "sudo buoy resume"
 	startHAProxy   = "sudo systemctl start haproxy"
@@ -167,6 +168,12 @@ var stuckOutages = func() []stuckOutage {
 			[]operatorStep{undrain},
 		},
 		{
+			"revoked token and a standby that lacks a backend", rankedAndWitness,
+			inTurn(onMachines(func(m *machine) { m.setBackends(true, "api") }, 2), atOnce(revokeToken, loseHolder)),
+			aboutToken,
+			[]operatorStep{{2, pointInConsole}, {2, repairBackends}},
+		},
+		{
 			"pause and broken servers", threeRanked, inTurn(pause, onMachines((*machine).breakAllBackends, 1)),
 			[]string{"paused"},
 			[]operatorStep{{2, resume}},
@@ -296,7 +303,7 @@ func (m *machine) checkFirstFinding(outage stuckOutage) {
 	}
 	for i, step := range outage.steps {
 		commands := notices[0].Commands
-		if step.command != pointInConsole && (i >= len(commands) || commands[i] != step.command) {
+		if strings.HasPrefix(step.command, "sudo ") && (i >= len(commands) || commands[i] != step.command) {
 			m.failf("%v does not advise %q as command %d:\n%s", m, step.command, i+1, text)
 		}
 	}
@@ -321,6 +328,8 @@ func (m *machine) takeStep(command string) {
 		for _, ip := range m.ips {
 			m.moveByHand(ip, m)
 		}
+	case repairBackends:
+		m.setBackends(false, backends...)
 	case installToken:
 		m.setFaults(func(f *faults) { f.badToken = false })
 		m.advance(time.Minute) // A simulated daemon does not see the new file, and waits for its next self-test.
