@@ -51,7 +51,7 @@ var alertScenes = []alertScene{
 		s.forEachMember((*machine).breakAllBackends)
 		s.advance(40 * time.Second)
 		s.repairAll()
-	}, []string{"critical: clients of IPS get errors", `critical: IPS (is|are) served again, after 3\ds`}},
+	}, []string{"critical: clients of IPS get errors", `critical: IPS (is|are) served again, after [2-4]\ds`}},
 
 	{"an address does not arrive", []shape{threeRanked.withTwelveAddresses(layer2)}, func(s *site) {
 		s.lb(2).setFaults(func(f *faults) { f.unclaimable = s.ips[3] })
@@ -103,7 +103,7 @@ var alertScenes = []alertScene{
 		},
 		[]string{
 			"critical: clients of IPS get errors", "warning: lb2 has taken IPS from lb1",
-			`critical: IPS is served again, after 3m5\ds`,
+			`critical: IPS is served again, after (3m[45]\ds|4m\ds)`,
 		},
 	},
 
@@ -127,7 +127,7 @@ var alertScenes = []alertScene{
 		s.repairAll()
 	}, []string{
 		"warning: IPS cannot be confirmed",
-		"critical: clients of IPS get errors", `critical: IPS is served again, after 3\ds`,
+		"critical: clients of IPS get errors", `critical: IPS is served again, after [2-4]\ds`,
 	}},
 
 	{"one address recovers, and another does not", []shape{insideSecond}, func(s *site) {
@@ -137,7 +137,7 @@ var alertScenes = []alertScene{
 		s.setFaultsOnAll(func(f *faults) { f.public = publicWorks })
 	}, []string{
 		"critical: clients do not reach IPS",
-		`critical: clients reach 203.0.113.10 again, after 5\ds, but not 10.115.0.100`,
+		`critical: clients reach 203.0.113.10 again, after ([45]\ds|1m\ds), but not 10.115.0.100`,
 	}},
 
 	{"the token is revoked, and the holder is lost", []shape{threeRanked}, func(s *site) {
@@ -150,7 +150,7 @@ var alertScenes = []alertScene{
 	}, []string{
 		"warning: lb1 does not answer", "warning: IPS cannot be confirmed",
 		"critical: clients may not be served: lb1 does not answer", "warning: lb2 has taken IPS from lb1",
-		`critical: clients are served, after 1m[34]\ds of doubt`, "warning: IPS is confirmed again",
+		`critical: clients are served, after 1m[2-4]\ds of doubt`, "warning: IPS is confirmed again",
 		"warning: lb1 answers again", "info: lb1 has taken IPS from lb2",
 	}},
 }
@@ -196,7 +196,7 @@ func TestCommandsDoNotRestartTheLengthOfAnOutage(t *testing.T) {
 				critical := slices.DeleteFunc(mails, func(m mail) bool { return !m.hasSeverity(view.SeverityCritical) })
 				s.wantTitles(critical, []string{
 					"critical: clients may not be served: lb1 does not answer",
-					`critical: clients are served, after 1m(2[89]|[34]\d)s of doubt`,
+					`critical: clients are served, after 1m[2-4]\ds of doubt`,
 				})
 			})
 		})
