@@ -32,8 +32,8 @@ func (id Identity) describeAlert(a alert) string {
 		return what
 	}
 	unit := "outage"
-	if isLeaderless(a.event) && a.loss.Kind != view.LossCertain && a.event.From != id.Node { // A standby may only have been cut off.
-		unit = "time"
+	if isLeaderless(a.event) && a.loss.Kind != view.LossCertain && a.event.From != id.Node {
+		unit = "time" // A standby may only have been cut off.
 	}
 	return fmt.Sprintf("%s (%s since the last alert)", what, view.FormatCount(a.outages, unit))
 }

@@ -67,7 +67,8 @@ func (s *section) readAlert(n ast.Node) (text, allowed string) {
 	if u, err := url.Parse(server); err == nil && u.User == nil && (u.Scheme == "smtp" || u.Scheme == "smtps") {
 		return entry.String(), ""
 	}
-	return "", "file:/absolute/path or file:" + credentialsPrefix + "name, a file of mode 0600 with one URL a line, because URLs hold secrets; " +
+	return "", "file:/absolute/path or file:" + credentialsPrefix +
+		"name, a file of mode 0600 with one URL a line, because URLs hold secrets; " +
 		"here, only the smtp URL of a mail server that wants no password"
 }
 
