@@ -18,6 +18,10 @@ import (
 // keepalivedName stands for the former holder when a member takes over from the keepalived on its own machine.
 const keepalivedName = "keepalived"
 
+// minWait is the shortest wait that is a stage of its own. In every failover, a moment passes between the red status and
+// the order.
+const minWait = time.Second
+
 // addElectionTime counts the time until this leader was ready as election, if a former leader has left order without an answer.
 func (l *loop) addElectionTime(order *fsm.Order) {
 	if order.Term < l.lead.term && order.Accepted.IsZero() && !order.At.IsZero() {
@@ -70,6 +74,15 @@ func (l *loop) explainMove(order *fsm.Order, place placement.Placement, state fs
 		order.Elect = l.measureLeaderlessOutage(order.From, now)
 	case isFailover(order.Code): // any other failover
 		order.Detect = max(l.measureDetection(holder, report, place.Reason, now)-order.Bridge, report.Detect)
+	}
+	l.splitOffWait(order, now)
+}
+
+// splitOffWait takes from the Detect of order the time in which the status has already been red because of the holder.
+func (l *loop) splitOffWait(order *fsm.Order, now time.Time) {
+	redSince, isRed := l.redSince[order.From]
+	if wait := min(now.Sub(redSince), order.Detect); isRed && wait >= minWait {
+		order.Detect, order.Wait = order.Detect-wait, wait
 	}
 }
 

@@ -55,6 +55,6 @@ func (l *loop) addEarlierAttempts(o fsm.Order) fsm.Order {
 		elect = max(elect, o.Elect)
 	}
 	o.Earlier = max(0, first.Earlier+o.At.Sub(first.At)-(elect-first.Elect))
-	o.Detect, o.Elect, o.Bridge = first.Detect, elect, first.Bridge
+	o.Detect, o.Elect, o.Bridge, o.Wait = first.Detect, elect, first.Bridge, first.Wait
 	return o
 }

@@ -32,6 +32,7 @@ func (l *loop) publishStatus(current reading, decision placement.Decision, lead 
 	l.portGaps, builder.findings = trackPortGaps(l.portGaps, decision, current.now)
 	builder.findings = append(l.unfinishedElectionFindings(current.now), builder.findings...)
 	status := builder.build()
+	l.noteRedHolders(status, current.now)
 	l.published.Store(&snapshot{status: status, decision: decision})
 	if !current.replayed {
 		status = status.Clone()

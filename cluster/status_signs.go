@@ -7,6 +7,8 @@ import (
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/fsm/placement"
+	"github.com/buoy-lb/buoy/internal/diagnosis"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // The history counts a failover from the first sign of its fault, and so do the waits for a holder in FAULT. Every node notes these
@@ -58,6 +60,21 @@ func (l *loop) noteSigns(d placement.Decision, now time.Time) {
 		s.unreachedSince = trackSince(s.unreachedSince, seemsUnreached(d, c, d.Addresses[i]), began)
 		s.noCarrierSince = trackLostCarriers(s.noCarrierSince, c.Report, now)
 		l.signs[c.Member.ID] = s
+	}
+}
+
+// noteRedHolders notes since when the status has said that the clients of each holder fail. During an election it says
+// nothing, so the times stay.
+func (l *loop) noteRedHolders(status *diagnosis.Facts, now time.Time) {
+	if status.Electing() {
+		return
+	}
+	before := l.redSince
+	l.redSince = map[string]time.Time{}
+	for _, problem := range status.Problems {
+		if problem.Health == view.HealthDegraded && problem.Member != "" {
+			l.redSince[problem.Member] = cmp.Or(before[problem.Member], now)
+		}
 	}
 }
 

@@ -35,7 +35,9 @@ var claimOutcomes = []ClaimOutcome{ClaimHeld, ClaimMoved, ClaimPending, ClaimOwn
 
 // stageDurations returns the durations in s by the names of the stages.
 func stageDurations(s fsm.Stages) map[string]time.Duration {
-	return map[string]time.Duration{"detect": s.Detect, "elect": s.Elect, "bridge": s.Bridge, "claim": s.Claim, "confirm": s.Confirm}
+	return map[string]time.Duration{
+		"detect": s.Detect, "elect": s.Elect, "bridge": s.Bridge, "wait": s.Wait, "claim": s.Claim, "confirm": s.Confirm,
+	}
 }
 
 // durationBuckets are the histograms' buckets in seconds. They range from a fast election to a cloud that is slow to confirm.

@@ -88,6 +88,7 @@ func (s *Facts) newTransition(t fsm.Transition) view.Transition {
 			Detect:  view.RoundToMillis(t.Stages.Detect),
 			Elect:   view.RoundToMillis(t.Stages.Elect),
 			Bridge:  view.RoundToMillis(t.Stages.Bridge),
+			Wait:    view.RoundToMillis(t.Stages.Wait),
 			Claim:   view.RoundToMillis(t.Stages.Claim),
 			Confirm: view.RoundToMillis(t.Stages.Confirm),
 			Total:   view.RoundToMillis(t.Stages.Total()),

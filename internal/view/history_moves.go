@@ -49,17 +49,22 @@ type Stages struct {
 	Detect float64 `json:"detect"`
 	Elect  float64 `json:"elect"`
 	// Bridge is how long the address stayed because other balancers served its clients.
-	Bridge  float64 `json:"bridge"`
+	Bridge float64 `json:"bridge"`
+	// Wait is how long the address stayed although the fault was certain.
+	Wait    float64 `json:"wait,omitzero"`
 	Claim   float64 `json:"claim"`
 	Confirm float64 `json:"confirm"`
 	Total   float64 `json:"total"`
 }
 
-// String returns the stages for people. It leaves out the bridge unless that has served.
+// String returns the stages for people. It leaves out the bridge and the wait, unless they have taken time.
 func (ms Stages) String() string {
 	text := fmt.Sprintf("detect %s, elect %s, ", FormatMillis(ms.Detect), FormatMillis(ms.Elect))
 	if ms.Bridge > 0 {
 		text += "bridge " + FormatMillis(ms.Bridge) + ", "
+	}
+	if ms.Wait > 0 {
+		text += "wait " + FormatMillis(ms.Wait) + ", "
 	}
 	return text + fmt.Sprintf("claim %s, confirm %s, total %s", FormatMillis(ms.Claim), FormatMillis(ms.Confirm), FormatMillis(ms.Total))
 }

@@ -14,11 +14,11 @@ import (
 func History(w io.Writer, moves []view.Transition) { printHistory(w, detectPalette(w), moves) }
 
 func printHistory(w io.Writer, p palette, moves []view.Transition) {
-	t := table{{"WHEN", "ADDRESS", "FROM", "TO", "TOTAL", "DETECT", "ELECT", "BRIDGE", "CLAIM", "CONFIRM", "REASON"}}
+	t := table{{"WHEN", "ADDRESS", "FROM", "TO", "TOTAL", "DETECT", "ELECT", "BRIDGE", "WAIT", "CLAIM", "CONFIRM", "REASON"}}
 	for _, m := range moves {
 		ms := m.StagesMS
 		row := []string{m.At.Local().Format(time.DateTime), m.IP.String(), cmp.Or(m.DescribeFrom(), "-"), m.To}
-		for _, stage := range []float64{ms.Total, ms.Detect, ms.Elect, ms.Bridge, ms.Claim, ms.Confirm} {
+		for _, stage := range []float64{ms.Total, ms.Detect, ms.Elect, ms.Bridge, ms.Wait, ms.Claim, ms.Confirm} {
 			row = append(row, view.FormatMillis(stage))
 		}
 		t = append(t, append(row, m.Explain()))
@@ -26,8 +26,11 @@ func printHistory(w io.Writer, p palette, moves []view.Transition) {
 	if !slices.ContainsFunc(moves, func(m view.Transition) bool { return m.StagesMS.Bridge > 0 }) {
 		t = t.withoutColumns("BRIDGE")
 	}
+	if !slices.ContainsFunc(moves, func(m view.Transition) bool { return m.StagesMS.Wait > 0 }) {
+		t = t.withoutColumns("WAIT")
+	}
 	// The stages are left out together, because a part of them would not add up to TOTAL.
-	p.printTable(w, t.formatLines(p.width, "ADDRESS", "DETECT ELECT BRIDGE CLAIM CONFIRM"))
+	p.printTable(w, t.formatLines(p.width, "ADDRESS", "DETECT ELECT BRIDGE WAIT CLAIM CONFIRM"))
 }
 
 // Events prints one line for each move and each fault.
