@@ -78,6 +78,39 @@ func (l *loop) noteRedHolders(status *diagnosis.Facts, now time.Time) {
 	}
 }
 
+// findFirstSign returns when this node had the first sign of problem, for which the status says that clients fail. It
+// returns the zero time if there was no sign before the problem itself.
+func (l *loop) findFirstSign(problem view.Finding, status *diagnosis.Facts) time.Time {
+	id := status.OfMember(problem.Member).RaftID
+	switch {
+	case problem.Code == view.ClientsCutOff:
+		return l.signs[id].unreachedSince
+	case problem.Code == view.NoLeader, problem.Code == view.NoNetwork:
+		return l.lastLeader.contactAt
+	case problem.Code == view.Unheld && l.lead != nil && l.cfg.claimMayEndWithTerm():
+		if time.Since(l.lead.readyAt) < giveUpTime { // The address was dropped at the end of the last term.
+			return l.lead.lastLeaderContact
+		}
+	case problem.Topic == view.TopicContact:
+		return fsm.Earliest(l.signs[id].failsSince, l.findSilenceStart(id))
+	}
+	return l.signs[id].failsSince
+}
+
+// findSilenceStart returns since when this node has not heard from the member id.
+func (l *loop) findSilenceStart(id string) time.Time {
+	if loss, isLost := l.transport.Lost(id); isLost {
+		return loss.Heard
+	}
+	if l.lead == nil {
+		return l.lastLeader.contactAt
+	}
+	if peer := l.lead.peers[id]; peer != nil && !peer.lastAnsweredAt.IsZero() {
+		return peer.lastAnsweredAt
+	}
+	return l.lead.lastLeaderContact
+}
+
 // trackSince returns since when a condition holds. since is the previous result, and began counts if the condition is new.
 func trackSince(since time.Time, holds bool, began time.Time) time.Time {
 	if !holds {

@@ -1,3 +1,3 @@
 // Package events reports what has changed in the status of a cluster: to the log, and as events for hooks, alerts and
-// metrics.
+// metrics. It also keeps the record of faults and outages, which DESIGN.md describes.
 package events

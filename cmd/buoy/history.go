@@ -21,16 +21,19 @@ func newHistoryCommand(g *globals) *cobra.Command {
 		Use:   "history",
 		Short: "Show past failovers, with their causes and durations",
 		Long: `Show the last 100 moves of the address, newest last. The history is the same on all members, and
-survives restarts. TOTAL is the sum of these stages, which a narrow terminal leaves out:
+survives restarts. More than three addresses that move together are one line. TOTAL is the sum of these
+stages, which a narrow terminal leaves out:
 
   DETECT   from the first sign of the fault until it was confirmed
   ELECT    electing a new leader
   BRIDGE   waiting while the bridge served the clients, if it did
+  WAIT     waiting although the fault was certain, as for an eligible member
   CLAIM    waiting for the cloud to accept the move
   CONFIRM  waiting for the cloud to show the new holder
 
---faults adds the last 100 faults, including those that caused no move, such as a lost standby. Each
-member records the faults that it sees, so faults seen only by a member that is down are missing.`,
+--faults adds the last 100 faults and outages, including those that caused no move, such as a lost standby.
+Each member records what it sees, so what only a member that is down has seen is missing. A time in which
+buoy did not run here, and of which no other member knows, is listed as unknown.`,
 		Example: `  buoy history
   buoy history -n 5
   buoy history --faults --since 22:00
@@ -66,14 +69,14 @@ func (c *historyCommand) run(cmd *cobra.Command, client *api.Local) error {
 	if err != nil {
 		return err
 	}
-	if !c.asJSON {
-		past = past.ForPeople(time.Now())
-	}
 	events := past.Events(c.since)
+	if !c.asJSON {
+		events = past.EventsForPeople(c.since, time.Now())
+	}
 	if c.newest > 0 {
 		events = events[max(0, len(events)-c.newest):]
 	}
-	moves := []view.Transition{}
+	moves := []view.Move{}
 	for _, e := range events {
 		if e.Move != nil {
 			moves = append(moves, *e.Move)

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -18,8 +19,6 @@ const (
 	// maxTicks is how many labels fit below the time line. lastTick, in percent, leaves room for the label "now".
 	maxTicks = 7
 	lastTick = 90
-	// maxEvents is how many of the newest faults and moves the page lists below the time line.
-	maxEvents = 10
 )
 
 // tickSteps are the possible distances between two ticks. The last one suits longestTimeline.
@@ -36,9 +35,9 @@ type pageTimeline struct {
 
 // lane is the past of one member. Each kind of bar is drawn over the kinds before it.
 type lane struct {
-	Name                          string
-	IsFormer                      bool // it is no longer a member
-	Held, Faults, Silent, Outages []bar
+	Name                                           string
+	IsFormer                                       bool // it is no longer a member
+	Held, Faults, Silent, Unknown, Doubts, Outages []bar
 }
 
 // bar is a stretch of time. Left and Width are in percent of the time line.
@@ -54,15 +53,25 @@ func (p page) Timeline() *pageTimeline {
 		return nil
 	}
 	t := &pageTimeline{From: p.Time.Add(-p.measureTimeline()), To: p.Time}
-	moves = slices.Concat(p.listFirstHolders(moves, t.From), moves)
+	holdings := listHoldings(view.GroupMoves(slices.Concat(p.listFirstHolders(moves, t.From), moves)), p.Addresses, t.To)
 	for i, m := range slices.Concat(p.Members, p.listFormerMembers()) {
 		l := t.drawFaults(faults, m)
-		l.Held, l.IsFormer = t.drawHolding(moves, p.Addresses, m.ID), i >= len(p.Members)
+		l.Held, l.IsFormer = t.drawHoldings(holdings, m.ID), i >= len(p.Members)
 		if !l.IsFormer || len(l.Held)+len(l.Faults)+len(l.Silent) > 0 {
 			t.Lanes = append(t.Lanes, l)
 		}
 	}
 	return t
+}
+
+// HasDoubts reports whether the legend must explain the bar for a doubt.
+func (t *pageTimeline) HasDoubts() bool {
+	return slices.ContainsFunc(t.Lanes, func(l lane) bool { return len(l.Doubts) > 0 })
+}
+
+// HasUnknown reports whether the legend must explain the bar for an unknown time.
+func (t *pageTimeline) HasUnknown() bool {
+	return slices.ContainsFunc(t.Lanes, func(l lane) bool { return len(l.Unknown) > 0 })
 }
 
 // listFormerMembers returns the members that the history names, and that have left since. Only their IDs are set.
@@ -82,33 +91,17 @@ func (p page) listFormerMembers() (former []view.Member) {
 	return former
 }
 
-// eventList is the list of faults and moves, the newest first.
-type eventList struct {
-	Shown   []view.Event
-	Omitted int
-}
-
-// Events returns the newest faults and moves, and each older fault that lasts or has affected clients.
-func (p page) Events() (list eventList) {
-	for _, event := range slices.Backward(p.history.ForPeople(p.Time).Events(time.Time{})) {
-		fault := event.Fault
-		staysListed := fault != nil && (fault.Until == nil || len(fault.Outages) > 0)
-		if len(list.Shown) < maxEvents || staysListed {
-			list.Shown = append(list.Shown, event)
-		} else {
-			list.Omitted++
-		}
-	}
-	return list
-}
-
 // listFirstHolders returns who had each address before the first of the moves, as if it had moved there at the given time.
 func (p page) listFirstHolders(moves []view.Transition, at time.Time) (first []view.Transition) {
+	holders := map[netip.Addr]string{}
 	for _, ip := range p.Addresses {
-		if i := slices.IndexFunc(moves, func(m view.Transition) bool { return m.IP == ip.IP }); i >= 0 {
-			ip.Holder = moves[i].From
-		}
-		first = append(first, view.Transition{At: at, IP: ip.IP, To: ip.Holder})
+		holders[ip.IP] = ip.Holder
+	}
+	for _, move := range slices.Backward(moves) {
+		holders[move.IP] = move.From
+	}
+	for _, ip := range p.Addresses {
+		first = append(first, view.Transition{At: at, IP: ip.IP, To: holders[ip.IP]})
 	}
 	return first
 }
@@ -140,42 +133,69 @@ func (p page) measureTimeline() time.Duration {
 	return min(max(age+age/20, shortestTimeline), longestTimeline)
 }
 
-// drawHolding returns a bar for each time that member has had an address. No record says when an address was removed from the
-// configuration, so its last bar only marks the move.
-func (t *pageTimeline) drawHolding(moves []view.Transition, addresses []view.Address, member string) (bars []bar) {
-	for i, m := range moves {
-		if m.To != member {
-			continue
+// holding is the time from a move until the last of its addresses has moved on.
+type holding struct {
+	view.Move
+	until time.Time // zero if the addresses have been removed from the configuration: no record says when that was
+}
+
+// listHoldings returns the holding that each of the moves begins. addresses are those that the site has now.
+func listHoldings(moves []view.Move, addresses []view.Address, now time.Time) []holding {
+	leftAt := map[netip.Addr]time.Time{}
+	for _, ip := range addresses {
+		leftAt[ip.IP] = now
+	}
+	holdings := make([]holding, len(moves))
+	for i, move := range slices.Backward(moves) {
+		holdings[i].Move = move
+		for _, ip := range move.Addresses {
+			if leftAt[ip].After(holdings[i].until) {
+				holdings[i].until = leftAt[ip]
+			}
+			leftAt[ip] = move.At
 		}
-		end, text := t.To, fmt.Sprintf("%s had %s", member, m.IP)
-		if next := slices.IndexFunc(moves[i+1:], func(later view.Transition) bool { return later.IP == m.IP }); next >= 0 {
-			end = moves[i+1+next].At
-		} else if !slices.ContainsFunc(addresses, func(a view.Address) bool { return a.IP == m.IP }) {
-			end, text = m.At, fmt.Sprintf("%s got %s, which has been removed since", member, m.IP)
+	}
+	return holdings
+}
+
+// drawHoldings returns a bar for each time that member has had addresses.
+func (t *pageTimeline) drawHoldings(holdings []holding, member string) (bars []bar) {
+	for _, h := range holdings {
+		switch {
+		case h.To != member:
+		case h.until.IsZero():
+			bars = t.addBar(bars, h.At, h.At, fmt.Sprintf("%s got %s, since removed", member, h.NameAddresses()))
+		default:
+			bars = t.addBar(bars, h.At, h.until, fmt.Sprintf("%s had %s", member, h.NameAddresses()))
 		}
-		bars = t.addBar(bars, m.At, end, text)
 	}
 	return bars
 }
 
-// drawFaults returns a lane with a bar for each fault of m, and one for each outage that these faults have caused.
+// drawFaults returns a lane with a bar for each fault of m, each outage at m, and each time of which nothing is known.
 func (t *pageTimeline) drawFaults(faults []view.Fault, m view.Member) lane {
 	l := lane{Name: m.ID}
 	for _, f := range faults {
-		if f.Member != m.ID {
-			continue
+		text := formatClock(f.At) + ": " + f.Fact
+		switch {
+		case f.Code == view.NotRunning:
+			l.Unknown = t.addBar(l.Unknown, f.At, f.End(t.To), text)
+		case f.Member != m.ID:
+		case cmp.Or(f.Topic, f.Code.Meaning().Topic) == view.TopicContact: // Stored records may lack the Topic.
+			l.Silent = t.addBar(l.Silent, f.At, f.End(t.To), text)
+		default:
+			l.Faults = t.addBar(l.Faults, f.At, f.End(t.To), text)
 		}
-		bars := &l.Faults
-		if cmp.Or(f.Topic, f.Code.Meaning().Topic) == view.TopicContact { // Stored records may lack the Topic.
-			bars = &l.Silent
-		}
-		*bars = t.addBar(*bars, f.At, f.End(t.To), formatClock(f.At)+": "+f.Fact)
-		explanation := f.Explain()
-		if f.Health == view.HealthDegraded && f.Until != nil { // Explain leaves the length to the list's column.
-			explanation += " for " + f.FormatLength()
-		}
-		for _, o := range f.Outages {
-			l.Outages = t.addBar(l.Outages, o.At, o.Until, formatClock(o.At)+": "+explanation)
+		for _, o := range f.ListOutagesAt(m.ID, t.To) {
+			explanation := f.Explain()
+			if f.Health == view.HealthDegraded && f.Until != nil { // Explain leaves the length to the list's column.
+				explanation += " (" + f.FormatLength() + ")"
+			}
+			bars := &l.Outages
+			if o.IsUncertain {
+				bars = &l.Doubts
+			}
+			*bars = t.addBar(*bars, o.At, o.Until, formatClock(o.At)+": "+explanation)
 		}
 	}
 	if m.State == view.StateUnreachable { // No member may have recorded that yet.

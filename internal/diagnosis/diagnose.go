@@ -29,7 +29,7 @@ func (s *Facts) Complete() {
 	s.nameInterfaces()
 	s.markBlockedMoves()
 	s.Next = s.findSuccessor()
-	if last := s.LastMove(); last != nil {
+	if last := s.findLastCause(); last != nil {
 		s.LastTransition = new(s.newTransition(*last))
 	}
 	for i, m := range s.Members {

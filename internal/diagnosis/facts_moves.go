@@ -13,19 +13,36 @@ import (
 func (s *Facts) Moves() []view.Transition {
 	moves := s.MovesWithCauses()
 	for i := range moves {
-		moves[i].Cause = ""
+		moves[i].Cause, moves[i].Code = "", ""
 	}
 	return moves
 }
 
-// MovesWithCauses returns the last fsm.MaxTransitions moves of the addresses, oldest first.
+// MovesWithCauses returns the last fsm.MaxTransitions moves, oldest first. Many addresses that have moved together each
+// have an entry, and count as one move.
 func (s *Facts) MovesWithCauses() []view.Transition {
-	shown := s.History[max(0, len(s.History)-fsm.MaxTransitions):]
-	moves := make([]view.Transition, 0, len(shown))
-	for _, t := range shown {
-		moves = append(moves, s.newTransition(t))
+	moves := make([]view.Transition, 0, len(s.History))
+	for _, t := range s.History {
+		move := s.newTransition(t)
+		move.Code = t.Code
+		moves = append(moves, move)
 	}
-	return moves
+	return view.KeepNewestMoves(moves, fsm.MaxTransitions)
+}
+
+// findLastCause returns the newest move or, if many addresses have only followed another, the move of that address. It
+// returns nil if no address has moved yet.
+func (s *Facts) findLastCause() *fsm.Transition {
+	last := s.LastMove()
+	if last == nil || len(s.Addresses) <= view.MaxSeparateMoves {
+		return last
+	}
+	for i := len(s.History) - 1; i >= 0 && s.History[i].From == last.From && s.History[i].To == last.To; i-- {
+		if s.History[i].Code != fsm.ReasonFollows {
+			return &s.History[i]
+		}
+	}
+	return last
 }
 
 // LastMove returns the newest move of any address, or nil if no address has moved yet.
@@ -99,7 +116,9 @@ func (s *Facts) newTransition(t fsm.Transition) view.Transition {
 // isFromInstance reports whether move has taken the address from a machine that has no name in the cluster.
 func (s *Facts) isFromInstance(move fsm.Transition) bool {
 	_, isMember := s.Member(move.From)
-	hasHeld := slices.ContainsFunc(s.History, func(other fsm.Transition) bool { return other.To == move.From })
-	isNamed := isMember || hasHeld || move.FromHasLeft || move.FormerMember != ""
-	return move.From != "" && !isNamed && move.Code != fsm.MoveOther // The handover from keepalived has that code.
+	isNamed := isMember || move.FromHasLeft || move.FormerMember != ""
+	if isNamed || move.From == "" || move.Code == fsm.MoveOther { // The handover from keepalived has that code.
+		return false
+	}
+	return !slices.ContainsFunc(s.History, func(other fsm.Transition) bool { return other.To == move.From })
 }

@@ -232,9 +232,8 @@ func (s *Facts) isolatedNodeFinding() view.Finding {
 	return f
 }
 
-// ListLeaderlessFaults returns what belongs into the history of a node without a leader, which has asked the other
-// members and the cloud for the facts in s. An isolated node knows nothing about the clients, or about the health of
-// the others.
+// ListLeaderlessFaults returns the faults of members that belong into the history of a node without a leader, which has
+// asked the other members and the cloud for the facts in s. An isolated node knows nothing about the others.
 func (s *Facts) ListLeaderlessFaults() (faults []view.Finding) {
 	missing := s.listMissingVoters()
 	if s.seemsIsolated() || slices.ContainsFunc(missing, func(m view.Member) bool { return s.OfMember(m.ID).Refuses }) {
@@ -242,15 +241,8 @@ func (s *Facts) ListLeaderlessFaults() (faults []view.Finding) {
 		return []view.Finding{f.Because("isolated").About(s.Self)}
 	}
 	for _, m := range missing {
-		f := view.NewFinding(view.NoLeader, m.ID+" does not answer, and "+s.Self+" has no leader").About(m.ID)
-		isUnreachedThere := func(ip view.Address) bool { return ip.Holder == m.ID && !ip.IsReached }
-		if s.MayLackAddress() || (m.ClientsFail && slices.ContainsFunc(s.Addresses, isUnreachedThere)) {
-			f.Health = view.HealthDegraded
-		}
-		faults = append(faults, f)
-	}
-	if s.hasConfirmedHolder() {
-		faults = append(faults, s.leaderlessClientFindings()...)
+		f := view.NewFinding(view.NoLeader, m.ID+" does not answer, and "+s.Self+" has no leader")
+		faults = append(faults, f.About(m.ID))
 	}
 	return faults
 }

@@ -106,13 +106,6 @@ func TestVerdictIsCertainOnlyIfKnown(t *testing.T) {
 	}
 }
 
-func TestSilentHolderIsAnOutageInTheHistory(t *testing.T) {
-	s := completeAfter(loseHolder)
-	if fault := view.NewFault(s.Problems[0], s.Self, s.Time); fault.Health != view.HealthDegraded {
-		t.Errorf("%+v", fault)
-	}
-}
-
 func TestOldViewWithoutFaultSaysThatClientsAreServed(t *testing.T) {
 	if got := completeAfter(warn(view.OwnView)).Verdict(); got != "Clients are served by lb1" {
 		t.Error(got)

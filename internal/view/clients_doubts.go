@@ -7,7 +7,7 @@ import (
 )
 
 // This file says when a finding does not prove what it suggests. The doubt belongs to the Outcome, which wakes people.
-// A red finding stays certain, because the history counts it as an outage: a silent holder is usually dead.
+// The finding stays red: a silent holder is usually dead.
 
 // mayHideFailingClients reports whether the warning f would look the same whether clients fail or not. An expired
 // certificate may be the one that all visitors use, or belong to a retired site.

@@ -30,25 +30,39 @@ type Timeline struct {
 
 // Event is a move or a fault, in one list of both. Exactly one of the two is set.
 type Event struct {
-	At    time.Time   `json:"at"`
-	Move  *Transition `json:"move,omitempty"`
-	Fault *Fault      `json:"fault,omitempty"`
+	At    time.Time `json:"at"`
+	Move  *Move     `json:"move,omitempty"`
+	Fault *Fault    `json:"fault,omitempty"`
 }
 
-// Events returns the moves since the given time, and the faults that had not ended by then, the oldest first.
+// Events returns the moves since the given time, and the faults that had not ended by then, the oldest first. It has
+// one move for each address.
 func (t Timeline) Events(since time.Time) []Event {
+	moves := make([]Move, len(t.Moves))
+	for i, transition := range t.Moves {
+		moves[i] = newSingleMove(transition)
+	}
+	return listEvents(moves, t.Faults, since)
+}
+
+// EventsForPeople is Events with each incident once, and with one move for many addresses that have moved together.
+func (t Timeline) EventsForPeople(since, now time.Time) []Event {
+	return listEvents(GroupMoves(t.Moves), dropRepeatedIncidents(t.Faults, now), since)
+}
+
+func listEvents(moves []Move, faults []Fault, since time.Time) []Event {
 	events := []Event{}
-	for _, f := range t.Faults {
+	for _, f := range faults {
 		if f.Until == nil || !f.Until.Before(since) {
 			events = append(events, Event{At: f.At, Fault: &f})
 		}
 	}
-	for _, m := range t.Moves {
+	for _, m := range moves {
 		if !m.At.Before(since) {
 			events = append(events, Event{At: m.At, Move: &m})
 		}
 	}
-	if len(t.Faults) > 0 { // Moves alone stay in the order of the log, whatever the leaders' clocks have said.
+	if len(faults) > 0 { // Moves alone stay in the order of the log, whatever the leaders' clocks have said.
 		slices.SortStableFunc(events, func(a, b Event) int { return a.At.Compare(b.At) })
 	}
 	return events
@@ -70,16 +84,19 @@ const (
 // incident, which MergeFaults has made of such records.
 type Fault struct {
 	At time.Time `json:"at"`
-	// NoticedAt is set if the fault is known to have begun at At, and was recorded only later. Otherwise At is when buoy
-	// has noticed the fault.
+	// NoticedAt is set if the fault is known to have begun at At, and was recorded only later. Otherwise it may have
+	// begun before At.
 	NoticedAt *time.Time `json:"noticed_at,omitempty"`
 	// Until is null while the fault lasts. AtLeast says that nobody saw its end, so that it may have lasted longer.
 	Until   *time.Time `json:"until"`
 	AtLeast bool       `json:"at_least,omitempty"`
 	Code    Code       `json:"code"`
-	// Health is HealthDegraded if clients were affected for most of the time. Outages are the times at which they were.
+	// Health is HealthDegraded if clients were affected for most of the time, or may have been. Outages are the times
+	// at which they were. A member's record has no Outages: it is either an outage as a whole, or none.
 	Health  Health `json:"health"`
 	Outages []Span `json:"outages,omitempty"`
+	// IsUncertain is set in the record of an outage in which the status only said that clients may not be served.
+	IsUncertain bool `json:"uncertain,omitempty"`
 	// Member is the name of the faulty member, and SeenBy that of the member that has recorded the fault. Fact is the cause.
 	Member string `json:"member"`
 	SeenBy string `json:"seen_by,omitempty"`
@@ -99,21 +116,28 @@ type Fault struct {
 type Span struct {
 	At    time.Time `json:"at"`
 	Until time.Time `json:"until"`
+	// IsUncertain says that clients may have been served. AtLeast says that buoy has missed the beginning or the end.
+	IsUncertain bool `json:"uncertain,omitempty"`
+	AtLeast     bool `json:"at_least,omitempty"`
 }
 
-// NewFault returns the Fault that begins when the member seenBy has the finding f.
+// NewFault returns the record that begins when the member seenBy has the finding f. It is no outage, whatever the
+// colour of f: only the verdict decides that.
 func NewFault(f Finding, seenBy string, now time.Time) Fault {
 	key := fmt.Sprint(f.Cause, f.Args) // The output of a check may change while its fault lasts.
 	if f.Code == CannotWrite {         // So may the error of the cloud.
 		key = fmt.Sprint("all balancers ", f.IsAboutAll)
 	}
-	if f.IsUncertain {
-		f.Health = HealthWarning // It is not known to be an outage.
-	}
 	return Fault{
-		At: now.UTC(), Code: f.Code, Health: f.Health, Member: f.Member, SeenBy: seenBy, Topic: f.Topic,
+		At: now.UTC(), Code: f.Code, Health: HealthWarning, Member: f.Member, SeenBy: seenBy, Topic: f.Topic,
 		Fact: oneline.Within(f.describeCause(), MaxRecordedText), CauseKey: key, IsAboutAll: f.IsAboutAll,
 	}
+}
+
+// AsOutage returns the record f as that of an outage. isCertain is as in OutageCause.
+func (f Fault) AsOutage(isCertain bool) Fault {
+	f.Health, f.IsUncertain = HealthDegraded, !isCertain
+	return f
 }
 
 // AddRecovery returns the stored faults of the member self after `buoy recover` has removed the lost members. A fault that was lasting
@@ -144,59 +168,6 @@ func AddRecovery(faults []Fault, self string, lost []Member, lastEntry, now time
 // End returns when f has ended, or now if it lasts. That is never before its beginning, whatever the clocks have said.
 func (f Fault) End(now time.Time) time.Time {
 	return f.At.Add(max(cmp.Or(f.Until, &now).Sub(f.At), 0))
-}
-
-// FormatLength returns how long f has lasted. Of an outage, it returns only for how long clients were affected, without
-// the time that the checks have needed afterwards. That is a minimum unless the whole outage is known.
-func (f Fault) FormatLength() string {
-	if f.Until == nil {
-		return "ongoing"
-	}
-	if f.Health == HealthDegraded && len(f.Outages) > 0 {
-		return f.formatOutages()
-	}
-	return formatDuration(f.End(*f.Until).Sub(f.At), f.AtLeast)
-}
-
-// formatOutages returns for how long f has affected clients. f must have an outage.
-func (f Fault) formatOutages() string {
-	isBeginningKnown := f.NoticedAt != nil && f.Outages[0].At.Equal(f.At)
-	// After an election, the address may still be on a lost member until the new leader has noticed that.
-	isWhole := len(f.Outages) == 1 && f.Until != nil && !f.Outages[0].Until.Before(*f.Until)
-	return formatDuration(f.measureOutages(), f.AtLeast || !isBeginningKnown || !isWhole)
-}
-
-// formatDuration returns length for people, after "at least" if it is a minimum.
-func formatDuration(length time.Duration, isMinimum bool) string {
-	text := FormatMillis(RoundToMillis(length))
-	if isMinimum {
-		return "at least " + text
-	}
-	return text
-}
-
-// Explain returns the cause of f, and what it has meant for the clients.
-func (f Fault) Explain() string {
-	switch outage := f.measureOutages(); {
-	case outage > 0 && f.Code == NoLeader && f.Health == HealthDegraded: // A node without a leader cannot be sure.
-		return f.Fact + ". Clients were probably not served"
-	case outage > 0 && f.Code == NoLeader:
-		return f.Fact + ". Clients were probably not served for " + f.formatOutages()
-	case outage > 0 && f.Health == HealthDegraded && f.Until != nil: // FormatLength says for how long.
-		return f.Fact + ". Clients were affected"
-	case outage > 0:
-		return f.Fact + ". Clients were affected for " + f.formatOutages()
-	case f.Code == Bridged:
-		return f.Fact + ". The bridge relayed its clients"
-	}
-	return f.Fact
-}
-
-func (f Fault) measureOutages() (total time.Duration) {
-	for _, o := range f.Outages {
-		total += o.Until.Sub(o.At)
-	}
-	return total
 }
 
 // Continues reports whether f belongs to the same incident as earlier. Stored records may lack the Topic.

@@ -35,13 +35,14 @@ func TestIncidents(t *testing.T) {
 	}{
 		"the beginning of an outage is known": {
 			[]view.Fault{datedBack(red(record("lb3", "lb1", view.NoLeader, 5, 12)))},
-			"lb1 degraded 12s no_leader. Clients were probably not served",
+			"lb1 degraded 12s no_leader. Clients may have been affected",
 		},
 		"the quorum returns without the holder": {
 			[]view.Fault{
-				datedBack(red(record("lb3", "lb1", view.NoLeader, 5, 12))), record("lb2", "lb1", view.Unanswered, 12, 20),
+				unfinished(datedBack(red(record("lb3", "lb1", view.NoLeader, 5, 12)))),
+				red(record("lb2", "lb1", view.Unanswered, 13, 14)), record("lb2", "lb1", view.Unanswered, 14, 20),
 			},
-			"lb1 degraded at least 12s no_leader. Clients were probably not served",
+			"lb1 degraded 14s no_leader. Clients may have been affected, and certainly were for a part of that time",
 		},
 		"an isolated node has lost the leader before the leader has missed it": {
 			[]view.Fault{
@@ -63,7 +64,10 @@ func TestIncidents(t *testing.T) {
 		},
 		"the clock is set back": {[]view.Fault{record("lb1", "lb3", view.Unanswered, 100, 10)}, "lb3 warning at least 0s unanswered"},
 		"a short outage begins a long fault": {
-			[]view.Fault{record("lb1", "lb1", view.ClientsCutOff, 0, 2), record("lb2", "lb1", view.ClientsCutOff, 1, 3), record("lb2", "lb1", view.PubliclyUnreachable, 3, 50)},
+			[]view.Fault{
+				red(record("lb1", "lb1", view.ClientsCutOff, 0, 2)), red(record("lb2", "lb1", view.ClientsCutOff, 1, 3)),
+				record("lb2", "lb1", view.PubliclyUnreachable, 3, 50),
+			},
 			"lb1 warning 50s publicly_unreachable. Clients were affected for at least 3s",
 		},
 		"an isolated node has believed in an outage": {
@@ -71,7 +75,7 @@ func TestIncidents(t *testing.T) {
 		},
 		"the site was down": {
 			[]view.Fault{red(record("lb3", "lb1", view.NoLeader, 0, 50))},
-			"lb1 degraded at least 50s no_leader. Clients were probably not served",
+			"lb1 degraded at least 50s no_leader. Clients may have been affected",
 		},
 		"a lost link takes the API with it": {
 			[]view.Fault{record("lb2", "lb1", view.CannotWrite, 0, 55), record("lb2", "lb1", view.PubliclyUnreachable, 10, 50)}, "lb1 warning 40s publicly_unreachable",
@@ -98,6 +102,9 @@ func TestScriptsAlsoGetTheOutageAsAnEntry(t *testing.T) {
 		f := view.NewFinding(code, string(code)).About("lb1")
 		f.Topic = view.TopicBalancer
 		fault := view.NewFault(f, "lb2", began.Add(time.Duration(from)*time.Second))
+		if code == view.HolderDown {
+			fault = fault.AsOutage(true)
+		}
 		if until > 0 {
 			fault.Until = new(began.Add(time.Duration(until) * time.Second))
 		}
@@ -112,8 +119,8 @@ func TestScriptsAlsoGetTheOutageAsAnEntry(t *testing.T) {
 			"check warning 1m0s; unserved degraded 3s",
 		},
 		"two outages in one incident": {
-			[]view.Fault{record(view.FailedCheck, 0, 60), record(view.HolderDown, 1, 4), record(view.HolderDown, 30, 32)},
-			"check warning 1m0s; unserved degraded 3s; unserved degraded 2s",
+			[]view.Fault{record(view.FailedCheck, 0, 60), record(view.HolderDown, 1, 4), record(view.HolderDown, 7, 9)},
+			"check warning 1m0s; unserved degraded 8s",
 		},
 		"the outage lasts": {
 			[]view.Fault{record(view.FailedCheck, 0, 0), record(view.HolderDown, 1, 2), record(view.HolderDown, 2, 0)},

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"strings"
 	"time"
+
+	"github.com/buoy-lb/buoy/fsm"
 )
 
 // Transition is one move of a floating IP.
@@ -22,6 +24,8 @@ type Transition struct {
 	StagesMS       Stages `json:"stages_ms"`
 	// Cause is the Reason with the output of the failed check, if that adds anything. GET /history leaves it out.
 	Cause string `json:"cause,omitempty"`
+	// Code is the kind of the Reason, a key of fsm.Moves. GET /history leaves it out too.
+	Code fsm.Code `json:"code,omitempty"`
 }
 
 // DescribeFrom returns the previous holder for people, or "" if there was none.

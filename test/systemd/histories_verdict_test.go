@@ -126,7 +126,7 @@ func TestHistoryVerdictOfSilentHolder(t *testing.T) {
 	lb1.addFirewallRules("input tcp dport 7400 drop", "output tcp dport 7400 drop")
 	lb2.awaitFindingCode(view.HealthDegraded, view.HolderDown, lb1)
 	s.wantDoubtWhileServed(10*time.Second, s.machines[1:]...)
-	lb2.awaitOutput("the history counts the outage", "buoy history --faults | tr -s '\n ' ' '", "Clients were affected")
+	lb2.awaitOutput("the history has the doubt", "buoy history --faults | tr -s '\n ' ' '", "Clients may have been affected")
 }
 
 // TestHistoryVerdictOfWitness lets the witness lead, by a recovery there, while the holder serves without its daemon.

@@ -32,7 +32,7 @@ func TestLossesAreInTheHistoryAfterRecover(t *testing.T) {
 	s := newLossScene(t, false)
 	c := startPollingClient(t, s.deliver)
 	survivor, lost, offered := s.loseMajority()
-	survivor.awaitOutput("the record of the outage", "buoy history --faults", "probably not served")
+	survivor.awaitOutput("the record of the outage", "buoy history --faults | tr -s '\n ' ' '", "may have been affected")
 	for _, command := range offered[len(offered)-3:] {
 		survivor.runInTerminal(command)
 	}

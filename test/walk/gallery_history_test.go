@@ -1,13 +1,15 @@
 package walk
 
 import (
+	"context"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
-	clusterevents "github.com/buoy-lb/buoy/cluster/events"
 	"github.com/buoy-lb/buoy/fsm"
+	"github.com/buoy-lb/buoy/internal/survey"
 	"github.com/buoy-lb/buoy/internal/view"
 	"github.com/buoy-lb/buoy/test/testutil"
 )
@@ -27,26 +29,36 @@ func recoverWithRecord(survivor *machine) {
 		lost = append(lost, view.Member{ID: m.String()})
 	}
 	survivor.killDaemon()
-	stored := survivor.record.List()
-	for i, f := range stored {
-		if f.Until == nil {
-			stored[i].Until, stored[i].AtLeast = new(time.Now()), true
-		}
-	}
-	survivor.record = clusterevents.NewFaultRecord(view.AddRecovery(stored, survivor.String(), lost, lastEntry, time.Now()))
+	survivor.storedFaults = view.AddRecovery(survivor.storedFaults, survivor.String(), lost, lastEntry, time.Now())
 	survivor.recoverAlone()
 }
 
-// inquire lets the record of m ask the cloud and the other members while m has no leader, as a daemon does.
-func (m *machine) inquire() {
-	go m.record.Inquire(m.t.Context(), m.survey.CompleteOwnView)
+// runInquiries lets the record of m ask the cloud and the other members while m has no leader, as a daemon does. It does
+// nothing unless the site keeps a history, because the inquiries are requests to the cloud too.
+func (m *machine) runInquiries(sources survey.Survey) (stop func()) {
+	if !m.hasHistory {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(m.t.Context())
+	var inquiries sync.WaitGroup
+	record, watch := m.record, &survey.Watch{Survey: sources}
+	inquiries.Go(func() { record.Inquire(ctx, watch.WatchOwnView) })
+	return func() {
+		cancel()
+		inquiries.Wait()
+	}
+}
+
+// withHistory returns the shape of a site whose members keep their history without a leader too.
+func (s shape) withHistory() shape {
+	s.hasHistory = true
+	return s
 }
 
 func TestHistoryAfterRecover(t *testing.T) {
 	testutil.Slow(t)
-	withSite(t, threeRanked, func(s *site) {
+	withSite(t, threeRanked.withHistory(), func(s *site) {
 		survivor, began := s.lb(2), time.Now()
-		survivor.inquire()
 		recoverOnStandby(s)
 		const slack = 3 * time.Second // A node without a leader looks at its status once a second.
 		move := s.wantRecordedTotal(began, slack)

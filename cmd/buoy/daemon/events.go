@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/buoy-lb/buoy/cluster"
-	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/cmd/buoy/hostcheck"
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/diagnosis"
@@ -29,20 +28,16 @@ func (p *parts) notifyIdentity() notify.Identity {
 	}
 }
 
-// estimateLastStop returns by when the previous daemon had stopped, or the zero time if there was none. A daemon writes to its data
-// directory every datadir.WatchInterval.
-func estimateLastStop(dataDir string) (by time.Time) {
+// findLastWrite returns when the previous daemon last wrote to its data directory, or the zero time if there was none.
+// It stopped within datadir.WatchInterval after that.
+func findLastWrite(dataDir string) (last time.Time) {
 	entries, _ := os.ReadDir(dataDir) // datadir.Open reports the errors.
 	for _, entry := range entries {
-		info, err := entry.Info()
-		if err != nil || !info.Mode().IsRegular() {
-			continue
-		}
-		if nextWrite := info.ModTime().Add(datadir.WatchInterval); nextWrite.After(by) {
-			by = nextWrite
+		if info, err := entry.Info(); err == nil && info.Mode().IsRegular() && info.ModTime().After(last) {
+			last = info.ModTime()
 		}
 	}
-	return by
+	return last
 }
 
 // stopEvent returns the event that says that the daemon stops. ok is false during a restart, which sends no event.

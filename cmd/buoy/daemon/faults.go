@@ -37,34 +37,34 @@ type faultStore struct {
 	fetchedAt time.Time
 }
 
-// openFaultStore reads the stored record. A damaged record is dropped, because nothing depends on it.
-func openFaultStore(dir *datadir.Dir, fetch func(context.Context, string, string) ([]view.Fault, error), log hclog.Logger) *faultStore {
+// openFaultStore reads the stored record, and adds the time since lastWrite, in which no daemon has run here. A damaged
+// record is dropped, because nothing depends on it.
+func openFaultStore(dir *datadir.Dir, lastWrite time.Time, log hclog.Logger) *faultStore {
 	var past []view.Fault
 	if err := dir.ReadFaults(&past); err != nil {
 		log.Warn("cannot read the history of faults, starting a new one", "error", err)
 		past = nil
 	}
-	return &faultStore{own: events.NewFaultRecord(past), dir: dir, fetch: fetch, log: log, others: map[string][]view.Fault{}}
+	past = view.AddGap(past, dir.Name, lastWrite, time.Now())
+	// Opening the directory has written to it. So if this start fails, the next one cannot tell when the gap began.
+	if err := dir.WriteFaults(past); err != nil {
+		log.Debug("cannot store the record of faults", "error", err) // The check of the disk warns.
+	}
+	return &faultStore{own: events.NewFaultRecord(past), dir: dir, log: log, others: map[string][]view.Fault{}}
 }
 
-// recordRecovery adds to the stored record that `buoy recover` has removed the lost members. See view.AddRecovery.
-func recordRecovery(dir *datadir.Dir, lost []view.Member, lastEntry time.Time) error {
+// recordRecovery adds to the stored record that no daemon has run since lastWrite, and that `buoy recover` has removed
+// the lost members. See view.AddRecovery.
+func recordRecovery(dir *datadir.Dir, lost []view.Member, lastWrite, lastEntry time.Time) error {
 	var past []view.Fault
-	if err := dir.ReadFaults(&past); err != nil || len(lost) == 0 {
+	if err := dir.ReadFaults(&past); err != nil {
 		return err
 	}
-	return dir.WriteFaults(view.AddRecovery(past, dir.Name, lost, lastEntry, time.Now()))
-}
-
-// endFaults returns the faults, of which those that last now end at the given time.
-func endFaults(faults []view.Fault, at time.Time) []view.Fault {
-	faults = slices.Clone(faults)
-	for i, f := range faults {
-		if f.Until == nil {
-			faults[i].Until, faults[i].AtLeast = new(at.UTC()), true
-		}
+	past = view.AddGap(past, dir.Name, lastWrite, time.Now())
+	if len(lost) > 0 {
+		past = view.AddRecovery(past, dir.Name, lost, lastEntry, time.Now())
 	}
-	return faults
+	return dir.WriteFaults(past)
 }
 
 // saveChanges stores the record after each change, until ctx ends. A fault that lasts is stored as it has lasted so far.
@@ -92,7 +92,7 @@ func (s *faultStore) save(ctx context.Context) {
 	saved := make(chan struct{})
 	go func() {
 		defer close(saved)
-		if err := s.dir.WriteFaults(endFaults(s.own.List(), time.Now())); err != nil {
+		if err := s.dir.WriteFaults(view.EndRecords(s.own.List(), time.Now())); err != nil {
 			s.log.Debug("cannot store the record of faults", "error", err) // The check of the disk warns.
 		}
 	}()
@@ -123,10 +123,16 @@ func (s *faultStore) fetchOthers(ctx context.Context, status view.Status) {
 	members := slices.DeleteFunc(slices.Clone(status.Members), func(m view.Member) bool { return m.ID == status.Self })
 	ctx, cancel := context.WithTimeout(ctx, othersFaultsTimeout)
 	defer cancel()
-	answers := make([][]view.Fault, len(members))
+	answers, now := make([][]view.Fault, len(members)), time.Now()
 	var all sync.WaitGroup
 	for i, m := range members {
-		answers[i] = endFaults(s.others[m.ID], s.fetchedAt)
+		// Without an answer, the time since the last one is like a gap: nobody learns what the member has seen in it.
+		last, hasAnswered := s.others[m.ID]
+		answeredAt := s.fetchedAt
+		if !hasAnswered {
+			answeredAt = time.Time{}
+		}
+		answers[i] = view.AddGap(view.EndRecords(last, answeredAt), m.ID, answeredAt, now)
 		if m.State == view.StateUnreachable {
 			continue
 		}

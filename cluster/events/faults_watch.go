@@ -1,0 +1,288 @@
+package events
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/buoy-lb/buoy/internal/diagnosis"
+	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/wakeup"
+)
+
+// This file decides what goes into the FaultRecord. Its outages are the times in which the verdict of the status was
+// bad: see view.Diagnosis.ListOutageProblems.
+
+// maxStepPause is the longest time between two steps of a daemon that runs. The loop takes one every second.
+const maxStepPause = 3 * time.Second
+
+// faultWatch is what Changes remembers between two updates of the FaultRecord.
+type faultWatch struct {
+	lastStepAt time.Time // by the wall clock, which goes on while the machine is suspended
+	// notBefore is the earliest time from which the next outage can count, whatever its signs say. The daemon did not run
+	// before, or clients were served in spite of those signs.
+	notBefore time.Time
+	// unheldSince is since when the address may have been on no machine, for the lack of a leader. It is zero once a
+	// leader is in charge.
+	unheldSince time.Time
+}
+
+// recordFaults updates the record with what this node knows. A leader knows all members, and has the verdict. Any other
+// node knows its own checks, and what Inquire has found.
+func (c *Changes) recordFaults(s *diagnosis.Facts, leads bool) {
+	r, now := c.Faults, time.Now()
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c.recordStandstill(s.Self, now)
+	if c.leaderLost {
+		wakeup.Send(r.leaderless)
+	} else {
+		r.inquired = nil
+	}
+	c.recordSlowElection(s, leads, now)
+
+	current := r.selectFaults(func(f view.Fault) bool { return outlastsRecovery(f, s) })
+	isHearsay := func(f view.Finding) bool { return f.Member != s.Self || f.Code != view.FailedCheck }
+	var missing []string
+	switch {
+	case leads:
+		current = append(current, c.listRecords(s.ShownProblems(), s, now)...)
+	case r.inquired != nil:
+		known := append(slices.DeleteFunc(slices.Clone(s.Findings), isHearsay), r.inquired.ListLeaderlessFaults()...)
+		current = append(current, c.listRecords(known, r.inquired, now)...)
+		missing = r.inquired.NameVotersMissingForQuorum()
+	default:
+		current = append(current, listFaults(slices.DeleteFunc(slices.Clone(s.Findings), isHearsay), s, now)...)
+		if s.LeaderID == "" || s.Leads() { // An outage goes on until the next verdict, or until another member has it.
+			current = append(current, r.selectFaults(isLastingOutage)...)
+		} else if hasSignsOfOutage(s) && s.JudgeClients().Outcome.IsGood() { // This node may be the next leader.
+			c.faults.notBefore = now
+		}
+	}
+	c.logMissingVoters(missing)
+	r.update(current, func(f view.Fault) bool {
+		m, isMember := s.Member(f.Member)
+		switch {
+		case f.Health == view.HealthDegraded && (leads || r.inquired != nil):
+			return true
+		case f.Code == view.NoLeader:
+			return isMember
+		}
+		return m.ID == s.Self || (leads && m.State != view.StateUnreachable)
+	}, now)
+}
+
+func isLastingOutage(f view.Fault) bool { return f.Until == nil && f.Health == view.HealthDegraded }
+
+// recordStandstill records a gap if the daemon has been frozen since the last step, or has taken long to get to the
+// first, as while it waits for the network. The caller has the record's lock.
+func (c *Changes) recordStandstill(self string, now time.Time) {
+	r, watch, now := c.Faults, &c.faults, now.Round(0)
+	isFirst, before := watch.lastStepAt.IsZero(), cmp.Or(watch.lastStepAt, r.createdAt)
+	hasStoodStill := now.Sub(before) > maxStepPause
+	if hasStoodStill {
+		if !isFirst { // What lasts at the first step was continued by `buoy recover`.
+			r.faults = view.EndRecords(r.faults, before)
+		}
+		r.faults, r.inquired = view.AddGap(r.faults, self, before, now), nil
+		wakeup.Send(r.changed)
+	}
+	if isFirst || hasStoodStill {
+		watch.notBefore = now
+	}
+	watch.lastStepAt = now
+}
+
+// recordSlowElection records the outage that an election on an own network has caused, if no inquiry has seen it. Only
+// the winner does that, because any other node may just have been cut off. The caller has the record's lock.
+func (c *Changes) recordSlowElection(s *diagnosis.Facts, leads bool, now time.Time) {
+	r, watch := c.Faults, &c.faults
+	switch {
+	case s.LeaderID == "" && s.MayLackAddress():
+		watch.unheldSince = cmp.Or(watch.unheldSince, now)
+		return
+	case s.Leads() && !leads:
+		return
+	}
+	began := slices.MaxFunc([]time.Time{cmp.Or(watch.unheldSince, now), watch.notBefore}, time.Time.Compare)
+	watch.unheldSince = time.Time{}
+	if leads && now.Sub(began) >= time.Second && slices.ContainsFunc(s.Addresses, wasEverHeld) {
+		f := view.NewFinding(view.NoLeader, "no member could have the address until a leader was elected")
+		f.Topic = "" // No single member is at fault.
+		outage := view.NewFault(f, s.Self, began).AsOutage(false)
+		outage.NoticedAt = new(now.UTC())
+		if !slices.ContainsFunc(r.faults, isLastingOutage) {
+			r.faults = append(r.faults, outage) // The update ends it.
+		}
+	}
+}
+
+func wasEverHeld(ip view.Address) bool { return ip.Term > 0 || ip.Holder != "" }
+
+// listRecords returns the records that would begin now for the known faults, and for the verdict of status. A fault
+// for which clients fail has only the record of its outage.
+func (c *Changes) listRecords(known []view.Finding, status *diagnosis.Facts, now time.Time) []view.Fault {
+	problems := listRecordedProblems(status)
+	if len(problems) == 0 {
+		if hasSignsOfOutage(status) {
+			c.faults.notBefore = now
+		}
+		return c.dateLossOfQuorum(listFaults(known, status, now), status, now)
+	}
+	var certain, doubts []view.Finding
+	for _, problem := range problems {
+		if cause := nameCause(problem.Finding, known, status); problem.IsCertain {
+			certain = append(certain, cause)
+		} else {
+			doubts = append(doubts, cause)
+		}
+	}
+	outages := slices.Concat(c.listOutages(certain, true, status, now), c.listOutages(doubts, false, status, now))
+	faults := slices.DeleteFunc(listFaults(known, status, now), func(f view.Fault) bool {
+		return slices.ContainsFunc(outages, func(outage view.Fault) bool {
+			return outage.Member == f.Member && outage.Topic == f.Topic && outage.Code == f.Code
+		})
+	})
+	return append(outages, c.dateLossOfQuorum(faults, status, now)...)
+}
+
+// listRecordedProblems returns the problems behind a bad verdict. It leaves out the addresses that no member has ever
+// had: they have no clients yet, or keepalived serves them.
+func listRecordedProblems(status *diagnosis.Facts) []view.OutageProblem {
+	problems := status.ListOutageProblems()
+	if len(problems) == 0 || status.Others != nil { // The leader of the others records what it sees.
+		return nil
+	}
+	wasClaimed := map[netip.Addr]bool{}
+	for _, ip := range status.Addresses {
+		if wasEverHeld(ip) {
+			wasClaimed[ip.IP], wasClaimed[netip.Addr{}] = true, true // A problem without an address is about all.
+		}
+	}
+	return slices.DeleteFunc(problems, func(problem view.OutageProblem) bool { return !wasClaimed[problem.Address] })
+}
+
+// hasSignsOfOutage reports whether status shows what could later pass for the first sign of an outage, even if clients
+// are served: there is no leader, or a holder is silent or in FAULT, or the bridge serves its clients.
+func hasSignsOfOutage(status *diagnosis.Facts) bool {
+	isUnfitHolder := func(m view.Member) bool { return (m.CannotServe() || m.Bridge != nil) && status.Holds(m) }
+	return status.Raft.Leader == "" || slices.ContainsFunc(status.Members, isUnfitHolder)
+}
+
+// nameCause returns the finding under which the outage for problem is recorded. That is about a member if possible, so
+// that the page can draw it. The lack of a leader is put down to the holder, if that is among the known faults.
+func nameCause(problem view.Finding, known []view.Finding, status *diagnosis.Facts) view.Finding {
+	if problem.Code != view.NoLeader && problem.Code != view.NoNetwork {
+		return problem
+	}
+	for _, fault := range known {
+		if fault.Code == view.NoLeader && status.Holds(view.Member{ID: fault.Member}) {
+			return fault
+		}
+	}
+	problem.Topic, problem.Address = "", netip.Addr{} // No single member is at fault.
+	return problem
+}
+
+// listOutages returns the records of the outages for the findings. Each counts from its first sign.
+func (c *Changes) listOutages(found []view.Finding, isCertain bool, status *diagnosis.Facts, now time.Time) []view.Fault {
+	var outages []view.Fault
+	for _, f := range foldAddresses(found) {
+		outage := view.NewFault(f, status.Self, now).AsOutage(isCertain)
+		if sign := c.findBeginning(f, status); sign.Before(now) && !sign.IsZero() {
+			outage.At = sign.UTC()
+			// Servers and probes fail for some seconds before anything shows that.
+			if f.Topic != view.TopicServers && f.Topic != view.TopicOutside {
+				outage.NoticedAt = new(now.UTC())
+			}
+		}
+		outages = append(outages, outage)
+	}
+	return outages
+}
+
+// findBeginning returns since when the clients may have failed for the problem, or the zero time if no sign says that.
+func (c *Changes) findBeginning(problem view.Finding, status *diagnosis.Facts) time.Time {
+	began := c.FindFirstSign(problem, status)
+	if began.IsZero() && problem.Code != view.NoLeader { // A daemon that has never had a leader counts from its start.
+		return time.Time{}
+	}
+	limits := []time.Time{began, c.faults.notBefore}
+	// One holder's signs count only since it has had an address, and the last outage has its own record.
+	if i := slices.IndexFunc(status.Addresses, func(ip view.Address) bool { return ip.IP == problem.Address }); i >= 0 {
+		limits = append(limits, *cmp.Or(status.Addresses[i].Since, &began))
+	}
+	return slices.MaxFunc(limits, time.Time.Compare)
+}
+
+// dateLossOfQuorum returns the faults, of which those that the first inquiry finds count from the loss of the leader.
+func (c *Changes) dateLossOfQuorum(faults []view.Fault, status *diagnosis.Facts, now time.Time) []view.Fault {
+	silence := time.Duration(*cmp.Or(status.Raft.LastContactMS, new(int64))) * time.Millisecond
+	for i, f := range faults {
+		if f.Code == view.NoLeader && silence > 0 && silence <= maxFirstInquiryDelay {
+			faults[i].At, faults[i].NoticedAt = status.Time.Add(-silence), new(now.UTC())
+		}
+	}
+	return faults
+}
+
+// maxFirstInquiryDelay is how soon after the loss of the leader the first inquiry has begun.
+const maxFirstInquiryDelay = 7 * time.Second
+
+// listFaults returns the records of the findings that belong into the history.
+func listFaults(found []view.Finding, status *diagnosis.Facts, now time.Time) (faults []view.Fault) {
+	for _, f := range foldAddresses(found) {
+		if f.Topic != "" && !isJoining(status, f.Member) {
+			faults = append(faults, view.NewFault(f, status.Self, now))
+		}
+	}
+	return faults
+}
+
+// foldAddresses returns the findings with one for all addresses that have the same fault. Otherwise a fault of many
+// addresses would push all others out of the record.
+func foldAddresses(found []view.Finding) (folded []view.Finding) {
+	type kind struct {
+		code   view.Code
+		cause  view.Cause
+		member string
+		topic  view.Topic
+	}
+	places, others := map[kind]int{}, map[int]int{}
+	for _, f := range found {
+		key := kind{f.Code, f.Cause, f.Member, f.Topic}
+		if f.Code == view.Unheld { // Its Cause may have the address.
+			key.cause = ""
+		}
+		if i, isKnown := places[key]; isKnown && f.Address.IsValid() {
+			if f.Statement != folded[i].Statement {
+				others[i]++
+			}
+			continue
+		}
+		places[key], folded = len(folded), append(folded, f)
+	}
+	for i, count := range others {
+		folded[i].Statement += fmt.Sprintf(", and the same goes for %d more of the addresses", count)
+	}
+	return folded
+}
+
+// outlastsRecovery reports whether f is about a member that `buoy recover` has removed, and an address has not reached a member since.
+func outlastsRecovery(f view.Fault, s *diagnosis.Facts) bool {
+	isMember := func(name string) bool { _, ok := s.Member(name); return ok }
+	isStranded := func(a view.Address) bool { return !isMember(a.Holder) }
+	isAboutFormer := f.Code == view.NoLeader && f.Member != "" && !isMember(f.Member)
+	return f.Until == nil && isAboutFormer && slices.ContainsFunc(s.Addresses, isStranded)
+}
+
+// isJoining reports whether the member called name is not a full member yet.
+func isJoining(s *diagnosis.Facts, name string) bool {
+	m, isMember := s.Member(name)
+	return isMember && !m.Voter && !s.Pair
+}
