@@ -111,6 +111,7 @@ type story struct {
 	eventAt   time.Time
 	downtimes []downtime
 	mails     []mail
+	history   []view.Fault // as a member shows it at the end
 }
 
 // findMistakes returns what is wrong with the mails.

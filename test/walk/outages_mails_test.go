@@ -31,7 +31,7 @@ const (
 	harmlessTime = 8 * time.Second
 )
 
-// checkMails fails the test if the mails are wrong in each try, or if those of an excused cell are right in each.
+// checkMails fails the test if the mails or the history are wrong in each try, or if those of an excused cell are right in each.
 func checkMails(t *testing.T, at cell, play func() story) {
 	t.Helper()
 	excuse, isExcused := excusedCells[at]
@@ -39,14 +39,16 @@ func checkMails(t *testing.T, at cell, play func() story) {
 	var last story
 	for range outageTries {
 		last = play()
-		if mistakes = last.findMistakes(); isExcused == (len(mistakes) > 0) {
+		mistakes = append(last.findMistakes(), last.findMistakesInHistory()...)
+		if isExcused == (len(mistakes) > 0) {
 			return
 		}
 	}
 	if isExcused {
 		t.Errorf("the mails are right in each of %d tries. Remove the cell from excusedCells: %s", outageTries, excuse)
 	} else {
-		t.Errorf("the mails are wrong in each of %d tries, at last: %q; %v", outageTries, mistakes, last)
+		t.Errorf("the mails or the history are wrong in each of %d tries, at last: %q; %v\n%s",
+			outageTries, mistakes, last, last.describeHistory())
 	}
 }
 
@@ -77,9 +79,12 @@ func (s *site) recordStory() (finish func(eventAt time.Time) story) {
 		s.await(recoveryLimit, s.allClientsServed)
 		s.advance(readingTime)
 		s.await(recoveryLimit, func() bool {
-			s.locked(func() { told = story{eventAt, slices.Clone(r.downtimes), slices.Clone(s.mails)} })
+			s.locked(func() {
+				told = story{eventAt: eventAt, downtimes: slices.Clone(r.downtimes), mails: slices.Clone(s.mails)}
+			})
 			return !s.isMailWaiting() && !slices.Contains(told.findMistakes(), untoldLength)
 		})
+		told.history = s.lb(2).collectFaults()
 		return told
 	}
 }
@@ -128,7 +133,7 @@ func (tally *mailTally) add(s story) {
 	tally.mu.Lock()
 	defer tally.mu.Unlock()
 	tally.counts["cells"]++
-	for _, m := range s.findMistakes() {
+	for _, m := range append(s.findMistakes(), s.findMistakesInHistory()...) {
 		tally.counts["mistakes: "+string(m)]++
 	}
 	for _, d := range s.downtimes {

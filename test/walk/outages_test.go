@@ -29,7 +29,8 @@ const (
 // it uses only the `lan` timers.
 //
 // The same play shows whether people are told. The members send mail, all faults are repaired at the end, and the test
-// fails for each cell whose titles have a mistake: see outages_judge_test.go. The gate does that only in a few rows.
+// fails for each cell whose titles have a mistake: see outages_judge_test.go. So it does if the history has one:
+// see outages_history_test.go. The gate does both only in a few rows.
 //
 // With -update, the test rewrites the cells that are new or have changed, and leaves out the mails. With -v, it
 // describes each try, and counts the mails at the end. To play one cell:
@@ -45,7 +46,7 @@ func TestSimOutages(t *testing.T) {
 	t.Cleanup(func() { t.Logf("the mails in the first try of each cell:%v", tally) })
 	for _, row := range listOutageRows() {
 		if !*update && (row.hasMailsInGate() || testutil.Runs(testutil.Release)) {
-			row.shape = row.shape.withAlerts()
+			row.shape = row.shape.withAlerts().withHistory()
 		}
 		t.Run(row.name, func(t *testing.T) {
 			if !row.isInGate() && !row.hasMailsInGate() {
