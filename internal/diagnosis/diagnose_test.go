@@ -195,6 +195,10 @@ func TestProblems(t *testing.T) {
 		"the holder is drained": {func(s *diagnosis.Facts) {
 			s.Members[0].State, s.Members[0].Drain, s.Successors = view.StateDrained, &view.Drain{Since: now}, nil
 		}, view.HealthWarning, false, "203.0.113.10 is on lb1, which is drained, and no other member can take it"},
+		"a follower sees the address leave its drained holder": {func(s *diagnosis.Facts) {
+			s.Members[0].State, s.Members[0].Drain, s.Successors = view.StateDrained, &view.Drain{Since: now}, nil
+			s.Addresses[0].Succession = &view.Succession{From: "lb2"}
+		}, view.HealthOK, false, ""},
 		"the others are drained": {func(s *diagnosis.Facts) {
 			s.Successors, s.Members[1].State, s.Members[2].State = nil, view.StateDrained, view.StateDrained
 		}, view.HealthWarning, true, "undrain lb2 or lb3"},

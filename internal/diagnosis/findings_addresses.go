@@ -39,13 +39,19 @@ func (s *Facts) addressProblems() []view.Finding {
 				ip.IP, ip.Moving.To, view.FormatTimeOfDay(s.Time, ip.Moving.Since), holder.ID)
 			f := view.NewFinding(view.SlowMove, fact).Advise("read the log on %s: %s", s.Raft.Leader, commandLog)
 			found = append(found, f.At(ip.IP))
-		case ip.Moving == nil && holder.State == view.StateDrained && s.Next == nil:
+		case !isOnItsWay(ip) && holder.State == view.StateDrained && s.Next == nil:
 			fact := fmt.Sprintf("%s is on %s, which is drained, and no other member can take it", ip.IP, holder.ID)
 			f := view.NewFinding(view.NoSpare, fact).Because(view.CauseHolderDrained, ip.IP).About(holder.ID)
 			found = append(found, f.Advise("repair another balancer before you stop this one"))
 		}
 	}
 	return found
+}
+
+// isOnItsWay reports whether ip is moving to another member. Only an established leader sets Moving, but the Succession
+// follows the log, so that each member has it.
+func isOnItsWay(ip view.Address) bool {
+	return ip.Moving != nil || (ip.Succession != nil && ip.Succession.From != "" && ip.Succession.From != ip.Holder)
 }
 
 // unheldFinding returns the problem that no member has ip.
