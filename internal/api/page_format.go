@@ -20,7 +20,7 @@ type page struct {
 
 func newPage(s snapshot) page {
 	clients := s.JudgeClients()
-	p := page{snapshot: s, ShownHealth: clients.PageHealth(), addressHealths: map[netip.Addr]view.Health{}}
+	p := page{snapshot: s, ShownHealth: clients.Health(), addressHealths: map[netip.Addr]view.Health{}}
 	for _, a := range clients.Addresses {
 		p.addressHealths[a.IP] = a.PageHealth()
 	}

@@ -45,7 +45,7 @@ func (p page) MemberMark(m view.Member) mark {
 	case hasFinding, lacksBackend, holdsDoubtfulAddress:
 		return markWarning
 	}
-	return markHealthy
+	return p.doubtIfOld(markHealthy)
 }
 
 // AddressMark returns the health of ip. A finding that affects clients and names no address counts for all addresses.
@@ -66,17 +66,25 @@ func (p page) AddressMark(ip view.Address) mark {
 func (p page) VotersMark() mark {
 	allAnswer := !slices.ContainsFunc(p.Members, func(m view.Member) bool { return m.State == view.StateUnreachable })
 	switch {
-	case p.Raft.Leader == "" && !p.Electing():
+	case p.Raft.Leader == "" && !p.ExpectsLeader():
 		return markFailing
 	case p.Raft.Tolerates > 0, p.Pair && allAnswer:
-		return markHealthy
+		return p.doubtIfOld(markHealthy)
 	}
 	return markWarning
 }
 
+// LeaderMark returns whether the cluster has a leader, or is about to get one.
+func (p page) LeaderMark() mark {
+	if p.Raft.Leader == "" {
+		return p.VotersMark()
+	}
+	return p.doubtIfOld(markHealthy)
+}
+
 // BackendMark returns whether the balancer m can serve the port or backend b.
 func (p page) BackendMark(m view.Member, b placement.BackendInUse) mark {
-	return cmp.Or(abilityMarks[b.Balancers[m.ID]], markUnknown)
+	return p.doubtIfOld(cmp.Or(abilityMarks[b.Balancers[m.ID]], markUnknown))
 }
 
 // ReachabilityMark returns whether clients would reach m.
@@ -85,7 +93,15 @@ func (p page) ReachabilityMark(m view.Member) mark {
 	case m.PubliclyReachable == nil:
 		return markUnknown
 	case *m.PubliclyReachable:
-		return mark{"ok", "yes"}
+		return p.doubtIfOld(mark{"ok", "yes"})
 	}
 	return mark{"degraded", "no"}
+}
+
+// doubtIfOld returns shown, or markUnknown in place of a green mark that rests on old news.
+func (p page) doubtIfOld(shown mark) mark {
+	if shown.Class == markHealthy.Class && p.HasOldView() {
+		return markUnknown
+	}
+	return shown
 }

@@ -41,6 +41,17 @@ func (s *Facts) AdoptLeadersView(leaders view.Status) view.Diagnosis {
 	return shown
 }
 
+// ForgetLeader makes s the view of a node without a leader, which counts the other members as silent until they answer.
+// silenceMS is the time since the cluster last had a leader. Call it before AddOtherViews.
+func (s *Facts) ForgetLeader(silenceMS *int64) {
+	s.Raft.Leader, s.Raft.LastContactMS, s.Raft.Tolerates, s.Next = "", silenceMS, 0, nil
+	for i, m := range s.Members {
+		if m.ID != s.Self {
+			s.Members[i].State, s.Members[i].ClientsFail, s.Members[i].Eligible = view.StateUnreachable, true, false
+		}
+	}
+}
+
 // AddOtherViews adds the own views of the members that have answered this node, which knows no leader. The entry of
 // each such member becomes what that member reports about itself. It returns the addresses that they keep without a
 // majority.

@@ -106,12 +106,6 @@ func TestVerdictIsCertainOnlyIfKnown(t *testing.T) {
 	}
 }
 
-func TestOldViewWithoutFaultSaysThatClientsAreServed(t *testing.T) {
-	if got := completeAfter(warn(view.OwnView)).Verdict(); got != "Clients are served by lb1" {
-		t.Error(got)
-	}
-}
-
 // completeAfter returns the status of three balancers in a cloud after these changes.
 func completeAfter(changes ...change) *diagnosis.Facts {
 	s := viewtest.Faults(time.Now(), "digitalocean")["healthy"]

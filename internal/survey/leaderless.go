@@ -20,6 +20,10 @@ import (
 // about them.
 const silentMembersDelay = 250 * time.Millisecond
 
+// minQueryTime is how long the members have to answer, even if the wait for a lost leader has used up the survey's
+// time. Otherwise an ordinary election would look like the loss of the quorum.
+const minQueryTime = 400 * time.Millisecond
+
 // completeLeaderlessView adds to own, the view of a node that knows no leader, what the other members, the cloud and
 // this machine say.
 func (s Survey) completeLeaderlessView(ctx context.Context, own *diagnosis.Facts) {
@@ -75,6 +79,11 @@ func (s Survey) completeLeaderlessView(ctx context.Context, own *diagnosis.Facts
 // queryMembers returns the own views of the other members in own that answer. errs has an element for each member,
 // which says why that member has not answered.
 func (s Survey) queryMembers(ctx context.Context, own *diagnosis.Facts) (views []view.Status, errs []error) {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < minQueryTime {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), minQueryTime)
+		defer cancel()
+	}
 	views, errs = make([]view.Status, len(own.Members)), make([]error, len(own.Members))
 	var all sync.WaitGroup
 	for i, m := range own.Members {

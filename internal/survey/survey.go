@@ -68,6 +68,9 @@ func (s Survey) FetchLeaderView(ctx context.Context) view.Diagnosis {
 	if leaders != nil {
 		return own.AdoptLeadersView(*leaders)
 	}
+	if own.Electing() { // An election has no findings, and only now is it known who answers.
+		own.Health = own.JudgeClients().Health()
+	}
 	return own.Diagnosis
 }
 
@@ -102,13 +105,18 @@ func (s Survey) fetchViews(ctx context.Context) (own *diagnosis.Facts, leaders *
 		if clock.Sleep(ctx, leaderRetryInterval) == nil {
 			continue
 		}
-		if err == nil { // The member that answered no longer leads, and the next leader is not known yet.
+		switch {
+		case err != nil: // The leader has not answered.
+		case theirs.Raft.Leader == "": // It no longer leads, and this node has not noticed yet.
+			own.ForgetLeader(theirs.Raft.LastContactMS)
+			s.completeLeaderlessView(ctx, own)
+			return own, nil
+		case own.HasRecentContact(): // This node will hear from the next leader in a moment.
 			own.Raft.Leader = ""
-			if theirs.Raft.Leader == "" { // Its heartbeats do not show that the election is over.
-				own.Raft.LastContactMS = theirs.Raft.LastContactMS
-			}
 			own.Diagnose()
 			return own, nil
+		default: // A node with a stalled disk cannot follow the next leader.
+			err = fmt.Errorf("%s has replaced it", theirs.Raft.Leader)
 		}
 		const format = "this is %s's own view, which may be out of date: the leader %s could not be asked: %v"
 		fact := fmt.Sprintf(format, own.Self, own.Raft.Leader, err)

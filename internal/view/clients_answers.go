@@ -13,14 +13,16 @@ import (
 //	the alert about an outage     ListOutageProblems
 //	the alert without a leader    JudgeAddressLoss
 //	buoy_clients_served           AreClientsServed
-//	buoy status --check           CheckHealth
-//	the page's colours            PageHealth
+//	--check and the colours       Health
 //	the exit status of status     IsSettled
 //	buoy_problems                 CountUnsettled
 //	buoy_address_held             IsHeld
 
 // ListOutageProblems returns the problems behind a bad Outcome, the worst first. The alert about an outage follows
-// them. It wakes people, so it does not rely on a node that knows less than another, or whose view may be old.
+// them. It wakes people, so it does not rely on a node that knows less than another.
+//
+// A leader that cannot be asked counts even while its heartbeats arrive. The Outcome cannot tell that from one slow
+// answer, but the alert waits until a problem has lasted.
 func (s Diagnosis) ListOutageProblems() []OutageProblem {
 	switch {
 	case len(s.Members) == 0: // A node without a cluster has no clients.
@@ -31,7 +33,9 @@ func (s Diagnosis) ListOutageProblems() []OutageProblem {
 	clients := s.JudgeClients()
 	var problems []OutageProblem
 	for _, cause := range clients.listBadCauses() {
-		problems = append(problems, s.newOutageProblem(*cause.Finding, cause.Outcome.isOutage()))
+		if cause.Code != OwnView { // A mail needs other words for that doubt.
+			problems = append(problems, s.newOutageProblem(*cause.Finding, cause.Outcome.isOutage()))
+		}
 	}
 	addDoubt := func(code Code, fact string) {
 		const advice = "try the site. If it is down, see what another member knows: %s"
@@ -39,9 +43,7 @@ func (s Diagnosis) ListOutageProblems() []OutageProblem {
 		problems = append(problems, s.newOutageProblem(f, false))
 	}
 	switch {
-	case slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == OwnView }):
-		// A node with a stalled disk does not notice that its leader is gone, so even a good Outcome may be wrong for
-		// any time.
+	case s.isOwnView():
 		addDoubt(NoLeader, s.Self+" cannot ask its leader "+s.Raft.Leader)
 	case !clients.Outcome.IsGood() && len(problems) == 0:
 		addDoubt(Other, s.Self+" knows of no member that serves them")
@@ -84,28 +86,19 @@ func (s Diagnosis) AreClientsServed(wereServed bool) bool {
 	return isServed && (wereServed || !s.Electing())
 }
 
-// CheckHealth returns the state that `buoy status --check` prints and exits with. A monitoring system should learn of
+// Health returns the state of `buoy status --check`, and the colour of the page. A monitoring system should learn of
 // the next fault too, so each finding is at least a warning. The colour of a cause decides, not its Outcome: a red
 // finding needs an operator even if clients may be served.
 //
-// A doubt without a finding, as while the lost holder's successor is being elected, is therefore OK. PageHealth shows
-// it.
-func (c Clients) CheckHealth() Health {
+// An election leaves no time for findings. It is OK only if the Outcome is good, and a quorum answers.
+func (c Clients) Health() Health {
 	switch {
 	case hasRedCause(c.Causes):
 		return HealthDegraded
-	case len(c.status.Problems) > 0:
+	case len(c.status.Problems) > 0, !c.Outcome.IsGood(), c.status.lacksQuorum():
 		return HealthWarning
 	}
 	return HealthOK
-}
-
-// PageHealth returns the colour of the page. That is CheckHealth, but never green beside a bad first line.
-func (c Clients) PageHealth() Health {
-	if health := c.CheckHealth(); health != HealthOK || c.Outcome.IsGood() {
-		return health
-	}
-	return HealthWarning
 }
 
 // PageHealth returns the colour that the address gets on the page because of its clients.

@@ -39,7 +39,7 @@ func (s Status) mayServeDespite(problem Finding, ip Address) bool {
 
 // mayBeOutOfDate reports whether the other members may have repaired a fault without this node's knowledge.
 func (s Status) mayBeOutOfDate() bool {
-	return slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == OwnView || f.Code == NoNetwork })
+	return s.isOwnView() || slices.ContainsFunc(s.Problems, func(f Finding) bool { return f.Code == NoNetwork })
 }
 
 // mayHoldWithoutCluster reports whether an address may stay at m while m does not lead, or hears no other member. A

@@ -17,7 +17,9 @@ var (
 func newSpreadSite() view.Diagnosis {
 	return view.Diagnosis{
 		Self: "lb1", Raft: view.Raft{State: "Leader", Leader: "lb1"},
-		Members: []view.Member{{ID: "lb1", State: view.StateMaster}, {ID: "lb2", State: view.StateMaster}},
+		Members: []view.Member{
+			{ID: "lb1", State: view.StateMaster, Voter: true}, {ID: "lb2", State: view.StateMaster, Voter: true},
+		},
 		Addresses: []view.Address{
 			{IP: siteIP, Holder: "lb1", State: view.AddressClaimed},
 			{IP: databaseIP, Holder: "lb2", State: view.AddressClaimed},
@@ -30,7 +32,7 @@ type answers struct {
 	outcomes         [2]view.Outcome // of siteIP and databaseIP
 	verdict          string
 	outages          int
-	check, page      view.Health
+	health           view.Health
 	isServed         bool
 	isSettled        bool
 	unsettled        int
@@ -42,7 +44,7 @@ func collectAnswers(s view.Diagnosis) answers {
 	return answers{
 		outcomes: [2]view.Outcome{clients.Addresses[0].Outcome, clients.Addresses[1].Outcome},
 		verdict:  s.Verdict(), outages: len(s.ListOutageProblems()),
-		check: clients.CheckHealth(), page: clients.PageHealth(), isServed: s.AreClientsServed(true),
+		health: clients.Health(), isServed: s.AreClientsServed(true),
 		isSettled: s.IsSettled(), unsettled: s.CountUnsettled(), isDatabaseIPHeld: s.IsHeld(clients.Addresses[1]),
 	}
 }
@@ -54,23 +56,24 @@ func TestAnswersAboutTheClients(t *testing.T) {
 		ok, warning, red     = view.HealthOK, view.HealthWarning, view.HealthDegraded
 	)
 	atDatabase := func(code view.Code) view.Finding { return view.NewFinding(code, "a fault").About("lb2").At(databaseIP) }
+	ownView := []view.Finding{view.NewFinding(view.OwnView, "its own view")}
 	for name, tc := range map[string]struct {
 		change func(*view.Diagnosis)
 		want   answers
 	}{
 		"no fault": {func(*view.Diagnosis) {}, answers{
-			verdict: "Clients are served by lb1 and lb2", check: ok, page: ok,
+			verdict: "Clients are served by lb1 and lb2", health: ok,
 			isServed: true, isSettled: true, isDatabaseIPHeld: true,
 		}},
 		"a move harms no client, but is not settled": {
 			func(s *view.Diagnosis) { s.Addresses[1].State = view.AddressClaiming },
-			answers{verdict: "Clients are served by lb1 and lb2", check: ok, page: ok, isServed: true, unsettled: 1},
+			answers{verdict: "Clients are served by lb1 and lb2", health: ok, isServed: true, unsettled: 1},
 		},
 		"no client has followed one address": {
 			func(s *view.Diagnosis) { s.Problems = []view.Finding{atDatabase(view.ClientsMissing)} },
 			answers{
 				outcomes: [2]view.Outcome{served, seems}, verdict: "Clients seem to be served by lb1 and lb2",
-				check: warning, page: warning, isServed: true, isSettled: true, isDatabaseIPHeld: true,
+				health: warning, isServed: true, isSettled: true, isDatabaseIPHeld: true,
 			},
 		},
 		"errors that no move could end are settled": {
@@ -78,7 +81,7 @@ func TestAnswersAboutTheClients(t *testing.T) {
 			answers{
 				outcomes: [2]view.Outcome{served, view.OutcomeErrors},
 				verdict:  "Clients get errors: 203.0.113.11 is on lb2", outages: 1,
-				check: red, page: red, isSettled: true, unsettled: 1, isDatabaseIPHeld: true,
+				health: red, isSettled: true, unsettled: 1, isDatabaseIPHeld: true,
 			},
 		},
 		"a doubt does not hide an outage at another address": {
@@ -91,7 +94,7 @@ func TestAnswersAboutTheClients(t *testing.T) {
 			answers{
 				outcomes: [2]view.Outcome{doubt, view.OutcomeDown},
 				verdict:  "Clients are not served: 203.0.113.11 is on lb2", outages: 2,
-				check: red, page: red, unsettled: 1,
+				health: red, unsettled: 1,
 			},
 		},
 		"a holder is lost during an election, before there is a finding": {
@@ -101,14 +104,46 @@ func TestAnswersAboutTheClients(t *testing.T) {
 			},
 			answers{
 				outcomes: [2]view.Outcome{doubt, doubt}, verdict: "Clients may not be served", outages: 1,
-				check: ok, page: warning, unsettled: 1,
+				health: warning, unsettled: 1,
 			},
 		},
-		"the alerts do not trust a node that cannot ask its leader": {
-			func(s *view.Diagnosis) { s.Problems = []view.Finding{view.NewFinding(view.OwnView, "its own view")} },
+		"an ordinary election": {
+			func(s *view.Diagnosis) { s.Raft = view.Raft{Quorum: 2, LastContactMS: new(int64(500))} },
 			answers{
-				verdict: "Clients are served by lb1 and lb2", outages: 1,
-				check: warning, page: warning, isSettled: true, isDatabaseIPHeld: true,
+				outcomes: [2]view.Outcome{seems, seems},
+				verdict:  "Clients seem to be served, and a leader is being elected",
+				health:   ok, isServed: true, unsettled: 1, isDatabaseIPHeld: true,
+			},
+		},
+		"an election without a quorum": {
+			func(s *view.Diagnosis) { s.Raft = view.Raft{Quorum: 3, LastContactMS: new(int64(500))} },
+			answers{
+				outcomes: [2]view.Outcome{seems, seems},
+				verdict:  "Clients seem to be served, but too few members answer to elect a leader",
+				health:   warning, isServed: true, unsettled: 1, isDatabaseIPHeld: true,
+			},
+		},
+		"an election without a quorum on an own network": {
+			func(s *view.Diagnosis) {
+				s.Raft, s.Members[0].Provider = view.Raft{Quorum: 3, LastContactMS: new(int64(500))}, "layer2"
+			},
+			answers{
+				outcomes: [2]view.Outcome{doubt, doubt}, verdict: "Clients may not be served", outages: 1,
+				health: warning, unsettled: 1,
+			},
+		},
+		"the leader is heard, but cannot be asked": {
+			func(s *view.Diagnosis) { s.Problems, s.Raft.LastContactMS = ownView, new(int64(50)) },
+			answers{
+				outcomes: [2]view.Outcome{seems, seems}, verdict: "Clients seem to be served by lb1 and lb2",
+				outages: 1, health: warning, isSettled: true, isDatabaseIPHeld: true,
+			},
+		},
+		"the leader is neither heard nor can be asked": {
+			func(s *view.Diagnosis) { s.Problems, s.Raft.LastContactMS = ownView, new(int64(30_000)) },
+			answers{
+				outcomes: [2]view.Outcome{doubt, doubt}, verdict: "Clients may not be served",
+				outages: 1, health: warning, isSettled: true, isDatabaseIPHeld: true,
 			},
 		},
 	} {

@@ -37,7 +37,7 @@ const (
 	MemberLost                 // a member cannot take over
 	CheckFails                 // a check fails, and the member may still serve
 	NextFault                  // the next fault may reach the clients
-	NextStart                  // only a later start is at risk, or only the operator's view
+	NextStart                  // only a later start is at risk, or only alerts and logs
 	Guess                      // there may be no fault at all
 	PastFaults                 // the finding is about faults that are over
 )
@@ -96,6 +96,7 @@ var Meanings = map[Code]Meaning{
 	},
 
 	NoLeader: {Health: HealthWarning, Harm: ClientsMayFail, Topic: TopicContact},
+	OwnView:  {Health: HealthWarning, Harm: ClientsMayFail},
 	Paused:   {Health: HealthWarning, Harm: ClientsMayFail},
 	SlowMove: {Health: HealthWarning, Harm: ClientsMayFail, IsOverdue: true},
 	Stalls:   {Health: HealthWarning, Harm: ClientsMayFail, HiddenBy: []Code{Bridged}},
@@ -174,7 +175,6 @@ var Meanings = map[Code]Meaning{
 	ReloadFailed:     {Health: HealthWarning, Harm: NextStart},
 	CannotAlert:      {Health: HealthWarning, Harm: NextStart},
 	LostLogLines:     {Health: HealthWarning, Harm: NextStart},
-	OwnView:          {Health: HealthWarning, Harm: NextStart},
 
 	Damped:        {Health: HealthWarning, Harm: PastFaults, NeedsNoAction: true},
 	ManyElections: {Health: HealthWarning, Harm: PastFaults},

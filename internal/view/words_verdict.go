@@ -39,8 +39,10 @@ func (c Clients) describePlace() string {
 		where = s.describePlaceOf(*bad[0].Finding)
 	case !c.Outcome.IsGood():
 		return ""
-	case s.Electing():
+	case s.ExpectsLeader():
 		return ", and a leader is being elected"
+	case s.Electing():
+		return ", but too few members answer to elect a leader"
 	case where == "":
 		return " by " + JoinNames(c.nameServers(), "and")
 	}
@@ -48,6 +50,21 @@ func (c Clients) describePlace() string {
 		return ""
 	}
 	return ": " + where
+}
+
+// DescribeSilence returns which members do not answer, or else where the addresses are. It stands in for the cause of
+// a warning during an election, which has no findings.
+func (s Status) DescribeSilence() string {
+	var silent []string
+	for _, m := range s.Members {
+		if m.State == StateUnreachable {
+			silent = append(silent, m.ID)
+		}
+	}
+	if len(silent) == 0 {
+		return s.Headline()
+	}
+	return s.Self + " gets no answer from " + JoinNames(silent, "or")
 }
 
 // nameServers returns each Server of the addresses once, in alphabetical order.

@@ -31,7 +31,11 @@ func (p process) newSurvey(d host.Daemon, provider assigner.Provider) survey.Sur
 }
 
 // readStatus returns what `buoy status` on the machine gets from its daemon.
-func (m *machine) readStatus() view.Status { return passAsJSON(m.survey.Status(m.t.Context()).Status) }
+func (m *machine) readStatus() view.Status {
+	status := passAsJSON(m.survey.Status(m.t.Context()).Status)
+	m.judgeColour(status)
+	return status
+}
 
 // surroundings are the survey.World and the survey.Adviser of a process.
 type surroundings struct {
@@ -103,6 +107,13 @@ type alertCluster struct {
 
 // View returns the node's own view.
 func (c *alertCluster) View() view.Diagnosis { return c.OwnView().Diagnosis }
+
+// WatchStatus takes a look at the verdict, and judges its colour.
+func (c *alertCluster) WatchStatus(ctx context.Context) view.Diagnosis {
+	status := c.Watch.WatchStatus(ctx)
+	c.process.judgeColour(status.Status)
+	return status
+}
 
 // AskMember passes request to the alerts of another member, over the private network.
 func (c *alertCluster) AskMember(
