@@ -1,6 +1,8 @@
 'use strict';
 // The server renders the page. This script keeps asking whether it has changed, and turns the page grey while there
 // is no answer. Each request is short, because all tabs share the browser's six connections to the daemon.
+//
+// The page and its icon are grey until this script has started. It runs before the body is drawn, so nobody sees that.
 {
   // All times are in milliseconds.
   const tickInterval = 250;
@@ -21,16 +23,21 @@
   let sinceAnswer = startStopwatch(), sinceRendering = sinceAnswer, sinceAttempt = sinceAnswer, sinceReload = null;
   let request = null; // the AbortController of the request that is in progress
 
+  const icon = find('link[rel=icon]'), greyIcon = icon.href;
+  const showIcon = (url) => {
+    if (icon.href !== url) icon.href = url;
+  };
+
   const showTitle = (title) => {
     if (document.title !== title) find('#news').textContent = document.title = title;
   };
 
   const showLost = () => {
-    const notice = find('#lost'), icon = find('link[rel=icon]');
+    const notice = find('#lost');
     if (!notice.hidden) return;
     notice.hidden = false;
     document.title = notice.textContent;
-    icon.href = icon.dataset.lost;
+    showIcon(greyIcon);
     find('.headline').className = 'headline idle';
     Object.assign(find('.verdict'), { className: 'verdict mark idle', textContent: 'unknown' });
   };
@@ -94,9 +101,10 @@
       location.reload();
       return;
     }
-    for (const part of ['header', '#lost', 'main', 'footer', 'link[rel=icon]']) {
+    for (const part of ['header', '#lost', 'main', 'footer']) {
       updateNode(find(part), page.querySelector(part));
     }
+    showIcon(page.querySelector('link[rel=icon]').dataset.current);
     showTitle(page.title);
     sinceRendering = startStopwatch();
   };
@@ -144,15 +152,25 @@
     updateAges();
   };
 
-  document.documentElement.classList.add('scripted'); // shows the buttons
-  document.addEventListener('click', ({ target }) => target.matches('.command button') && copyCommand(target));
-  // No script runs in a page that the browser has frozen, or keeps for its back button.
-  document.addEventListener('freeze', showLost);
-  window.addEventListener('pagehide', showLost);
+  const startTicking = () => {
+    setInterval(tick, tickInterval);
+    // A browser slows the timers of a hidden tab to one a minute, but not those of a worker.
+    const source = new Blob([`setInterval(() => postMessage(0), ${tickInterval})`], { type: 'text/javascript' });
+    try {
+      new Worker(URL.createObjectURL(source)).onmessage = tick;
+    } catch {
+      // A proxy's policy forbids the worker. Some browsers throw then, and others give a worker that never runs.
+    }
+  };
 
-  // A browser slows the timers of a hidden tab to one a minute, but not those of a worker.
-  const source = new Blob([`setInterval(() => postMessage(0), ${tickInterval})`], { type: 'text/javascript' });
-  const clock = new Worker(URL.createObjectURL(source));
-  clock.onmessage = tick;
-  clock.onerror = () => setInterval(tick, tickInterval); // A proxy may add a policy that forbids the worker.
+  document.addEventListener('DOMContentLoaded', () => {
+    startTicking();
+    find('#unscripted').remove(); // A proxy's policy may block the style that hides it.
+    document.addEventListener('click', ({ target }) => target.matches('.command button') && copyCommand(target));
+    // No script runs in a page that the browser has frozen, or keeps for its back button.
+    document.addEventListener('freeze', showLost);
+    window.addEventListener('pagehide', showLost);
+  });
+  showIcon(icon.dataset.current);
+  document.documentElement.classList.add('scripted'); // shows the colours and the buttons
 }
