@@ -127,6 +127,8 @@ func TestStalledStandbyDoubtsItsView(t *testing.T) {
 	} {
 		withSite(t, threeRanked, func(s *site) {
 			s.lb(2).stallDiskForTheCell(0)
+			s.mustRequest(fsm.RequestPause, nil) // Raft on lb2 then waits for its disk, and runs no timer.
+			s.mustRequest(fsm.RequestResume, nil)
 			s.advance(time.Second)
 			strike(s)
 			s.advance(10 * time.Second)
