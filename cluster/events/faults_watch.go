@@ -114,7 +114,7 @@ func (c *Changes) recordSlowElection(s *diagnosis.Facts, leads bool, now time.Ti
 	if leads && now.Sub(began) >= time.Second && slices.ContainsFunc(s.Addresses, wasEverHeld) {
 		f := view.NewFinding(view.NoLeader, "no member could have the address until a leader was elected")
 		f.Topic = "" // No single member is at fault.
-		outage := view.NewFault(f, s.Self, began).AsOutage(false)
+		outage := view.NewFault(f, s.Self, began).AsOutage(view.OutageCause{})
 		outage.NoticedAt = new(now.UTC())
 		if !slices.ContainsFunc(r.faults, isLastingOutage) {
 			r.faults = append(r.faults, outage) // The update ends it.
@@ -134,15 +134,19 @@ func (c *Changes) listRecords(known []view.Finding, status *diagnosis.Facts, now
 		}
 		return c.dateLossOfQuorum(listFaults(known, status, now), status, now)
 	}
-	var certain, doubts []view.Finding
-	for _, problem := range problems {
-		if cause := nameCause(problem.Finding, known, status); problem.IsCertain {
-			certain = append(certain, cause)
-		} else {
-			doubts = append(doubts, cause)
+	var outages []view.Fault
+	// Only problems that are equally certain can share a record.
+	for _, kind := range []view.OutageCause{{IsCertain: true}, {}, {MayStand: true}} {
+		var causes []view.Finding
+		for _, problem := range problems {
+			if problem.IsCertain == kind.IsCertain && problem.MayStand == kind.MayStand {
+				causes = append(causes, nameCause(problem.Finding, known, status))
+			}
+		}
+		for _, cause := range foldAddresses(causes) {
+			outages = append(outages, c.newOutage(cause, status, now).AsOutage(kind))
 		}
 	}
-	outages := slices.Concat(c.listOutages(certain, true, status, now), c.listOutages(doubts, false, status, now))
 	faults := slices.DeleteFunc(listFaults(known, status, now), func(f view.Fault) bool {
 		return slices.ContainsFunc(outages, func(outage view.Fault) bool {
 			return outage.Member == f.Member && outage.Topic == f.Topic && outage.Code == f.Code
@@ -189,21 +193,17 @@ func nameCause(problem view.Finding, known []view.Finding, status *diagnosis.Fac
 	return problem
 }
 
-// listOutages returns the records of the outages for the findings. Each counts from its first sign.
-func (c *Changes) listOutages(found []view.Finding, isCertain bool, status *diagnosis.Facts, now time.Time) []view.Fault {
-	var outages []view.Fault
-	for _, f := range foldAddresses(found) {
-		outage := view.NewFault(f, status.Self, now).AsOutage(isCertain)
-		if sign := c.findBeginning(f, status); sign.Before(now) && !sign.IsZero() {
-			outage.At = sign.UTC()
-			// Servers and probes fail for some seconds before anything shows that.
-			if f.Topic != view.TopicServers && f.Topic != view.TopicOutside {
-				outage.NoticedAt = new(now.UTC())
-			}
+// newOutage returns the record for cause, which counts from its first sign.
+func (c *Changes) newOutage(cause view.Finding, status *diagnosis.Facts, now time.Time) view.Fault {
+	outage := view.NewFault(cause, status.Self, now)
+	if began := c.findBeginning(cause, status); !began.IsZero() && !began.After(now) {
+		outage.At = began.UTC()
+		// Servers and probes fail for a few seconds before anything shows that.
+		if cause.Topic != view.TopicServers && cause.Topic != view.TopicOutside {
+			outage.NoticedAt = new(now.UTC())
 		}
-		outages = append(outages, outage)
 	}
-	return outages
+	return outage
 }
 
 // findBeginning returns since when the clients may have failed for the problem, or the zero time if no sign says that.
@@ -213,7 +213,7 @@ func (c *Changes) findBeginning(problem view.Finding, status *diagnosis.Facts) t
 		return time.Time{}
 	}
 	limits := []time.Time{began, c.faults.notBefore}
-	// One holder's signs count only since it has had an address, and the last outage has its own record.
+	// A member's signs count only since it has had the address.
 	if i := slices.IndexFunc(status.Addresses, func(ip view.Address) bool { return ip.IP == problem.Address }); i >= 0 {
 		limits = append(limits, *cmp.Or(status.Addresses[i].Since, &began))
 	}

@@ -57,6 +57,10 @@ func (p page) Timeline() *pageTimeline {
 	for i, m := range slices.Concat(p.Members, p.listFormerMembers()) {
 		l := t.drawFaults(faults, m)
 		l.Held, l.IsFormer = t.drawHoldings(holdings, m.ID), i >= len(p.Members)
+		if p.HasOldView() && p.Raft.LastContactMS != nil {
+			lastContact := p.Time.Add(-time.Duration(*p.Raft.LastContactMS) * time.Millisecond)
+			l.Unknown = t.addBar(l.Unknown, lastContact, t.To, formatClock(lastContact)+": the last news from the leader")
+		}
 		if !l.IsFormer || len(l.Held)+len(l.Faults)+len(l.Silent) > 0 {
 			t.Lanes = append(t.Lanes, l)
 		}

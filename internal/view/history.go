@@ -96,7 +96,9 @@ type Fault struct {
 	Health  Health `json:"health"`
 	Outages []Span `json:"outages,omitempty"`
 	// IsUncertain is set in the record of an outage in which the status only said that clients may not be served.
+	// MayStand is as in OutageCause.
 	IsUncertain bool `json:"uncertain,omitempty"`
+	MayStand    bool `json:"may_stand,omitempty"`
 	// Member is the name of the faulty member, and SeenBy that of the member that has recorded the fault. Fact is the cause.
 	Member string `json:"member"`
 	SeenBy string `json:"seen_by,omitempty"`
@@ -134,9 +136,9 @@ func NewFault(f Finding, seenBy string, now time.Time) Fault {
 	}
 }
 
-// AsOutage returns the record f as that of an outage. isCertain is as in OutageCause.
-func (f Fault) AsOutage(isCertain bool) Fault {
-	f.Health, f.IsUncertain = HealthDegraded, !isCertain
+// AsOutage returns the record f as that of an outage with this cause.
+func (f Fault) AsOutage(cause OutageCause) Fault {
+	f.Health, f.IsUncertain, f.MayStand = HealthDegraded, !cause.IsCertain, cause.MayStand
 	return f
 }
 

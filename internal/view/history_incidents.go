@@ -77,7 +77,7 @@ func findIncidents(records []Fault, unknown []Span, now time.Time) []Fault {
 		if isBridged {
 			incident.Code = Bridged
 		}
-		incident.Health, incident.IsUncertain = HealthWarning, false
+		incident.Health, incident.IsUncertain, incident.MayStand = HealthWarning, false, false
 		incident.IsAboutAll = incident.IsAboutAll || f.IsAboutAll
 		incident.extend(f.Until, f.AtLeast)
 	}
@@ -99,7 +99,8 @@ func (o outage) belongsTo(incident Fault) bool {
 		return false
 	}
 	if n := len(incident.Outages); n > 0 {
-		return first.At.Sub(incident.Outages[n-1].Until) <= SameFaultGap
+		pause := first.At.Sub(incident.Outages[n-1].Until)
+		return pause > maxOutagePause && pause <= SameFaultGap
 	}
 	return first.At.Sub(incident.At) <= recoveryTime
 }
@@ -115,7 +116,7 @@ func (f *Fault) addOutage(o outage, now time.Time) {
 	for _, record := range o.records {
 		f.addOutageEntry(record, now)
 	}
-	f.Health, f.IsUncertain = HealthWarning, false
+	f.Health, f.IsUncertain, f.MayStand = HealthWarning, false, false
 	if 2*measureSpans(f.Outages) > f.End(now).Sub(f.At) {
 		f.Health = HealthDegraded
 	}
@@ -161,7 +162,7 @@ func (f Fault) isSideEffectOf(cause Fault, now time.Time) bool {
 func (f *Fault) addOutageEntry(record Fault, now time.Time) {
 	i := slices.IndexFunc(f.outageEntries, func(entry Fault) bool { return entry.Code == record.Code && record.Continues(entry) })
 	if i < 0 {
-		record.PartOf = new(f.At)
+		record.PartOf, record.MayStand = new(f.At), false
 		f.outageEntries = append(f.outageEntries, record)
 		return
 	}

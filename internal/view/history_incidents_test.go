@@ -103,7 +103,7 @@ func TestScriptsAlsoGetTheOutageAsAnEntry(t *testing.T) {
 		f.Topic = view.TopicBalancer
 		fault := view.NewFault(f, "lb2", began.Add(time.Duration(from)*time.Second))
 		if code == view.HolderDown {
-			fault = fault.AsOutage(true)
+			fault = fault.AsOutage(view.OutageCause{IsCertain: true})
 		}
 		if until > 0 {
 			fault.Until = new(began.Add(time.Duration(until) * time.Second))

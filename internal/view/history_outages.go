@@ -18,6 +18,9 @@ const (
 	// briefDoubt is the length below which a doubt within a certain outage is not worth telling. Many faults are in
 	// doubt until a second check has failed.
 	briefDoubt = time.Second
+	// standingDoubt is the length from which a doubt that may stand is an outage of its own. It may last for days, and
+	// would hide the time and the length of each outage meanwhile.
+	standingDoubt = 5 * time.Minute
 )
 
 // outage is one time without a break in which clients were not served, or may not have been.
@@ -31,11 +34,23 @@ type outage struct {
 
 // findOutages returns the outages in the records, which are in the order of their beginnings. unknown are the times of
 // which no member knows.
-func findOutages(records []Fault, unknown []Span, now time.Time) (outages []outage) {
+func findOutages(records []Fault, unknown []Span, now time.Time) []outage {
+	var standing, others []Fault
 	for _, record := range records {
-		if record.Health != HealthDegraded {
-			continue
+		switch {
+		case record.Health != HealthDegraded:
+		case record.MayStand && record.End(now).Sub(record.At) >= standingDoubt:
+			standing = append(standing, record)
+		default:
+			others = append(others, record)
 		}
+	}
+	return slices.Concat(joinRecords(standing, unknown, now), joinRecords(others, unknown, now))
+}
+
+// joinRecords is findOutages for records that are all about outages.
+func joinRecords(records []Fault, unknown []Span, now time.Time) (outages []outage) {
+	for _, record := range records {
 		if n := len(outages); n == 0 || !outages[n-1].reaches(record.At, unknown) {
 			outages = append(outages, outage{})
 		}

@@ -45,7 +45,7 @@ func (r records) doubt(member string, from, until float64) records {
 
 func (r records) asOutage(isCertain bool) records {
 	last := &r.faults[len(r.faults)-1]
-	*last = last.AsOutage(isCertain)
+	*last = last.AsOutage(view.OutageCause{IsCertain: isCertain, MayStand: last.Code == view.Certificate})
 	last.NoticedAt = new(last.At)
 	return r
 }
@@ -115,6 +115,10 @@ func TestEachOutageIsOneRow(t *testing.T) {
 		"a doubt becomes certain at once": {
 			[]records{lb1.fault("lb1", view.Stalls, view.TopicBalancer, 0, 0.3).asOutage(false).outage("lb1", 0.3, 5)},
 			"0: 5s lb1 unserved. Clients were affected",
+		},
+		"a doubt stands for an hour": {
+			[]records{lb1.fault("lb1", view.Certificate, view.TopicServers, 0, 3000).asOutage(false).outage("lb1", 600, 609)},
+			"0: 50m0s lb1 certificate. Clients may have been affected; 600: 9s lb1 unserved. Clients were affected",
 		},
 		"a quick failover": {
 			[]records{lb1.outage("lb1", 0, 0.02).fault("lb1", view.FailedCheck, view.TopicBalancer, 0.02, 60)},
