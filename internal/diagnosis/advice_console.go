@@ -10,12 +10,9 @@ import (
 
 // This file has the advice to move addresses without buoy, in the cloud's console.
 
-// maxNamedAddresses is how many addresses a sentence lists. Of more, it names the first and counts the others.
-const maxNamedAddresses = 3
-
-// nameAddresses returns the addresses as part of a sentence.
+// nameAddresses returns the addresses as part of a sentence. Of many, it names the first and counts the others.
 func nameAddresses(addresses []string, conjunction string) string {
-	if len(addresses) <= maxNamedAddresses {
+	if len(addresses) <= view.MaxNamedAddresses {
 		return view.JoinNames(addresses, conjunction)
 	}
 	return view.NameAddresses(addresses, conjunction)
@@ -97,7 +94,7 @@ func (s *Facts) nameAddressesToMove(addresses []view.Address) string {
 		}
 	}
 	text := nameAddresses(names, "and")
-	if len(names) > maxNamedAddresses && len(names) < len(s.Addresses) {
+	if len(names) > view.MaxNamedAddresses && len(names) < len(s.Addresses) {
 		text += " of " + view.JoinNames(holders, "and")
 	}
 	return text
@@ -107,7 +104,7 @@ func (s *Facts) nameAddressesToMove(addresses []view.Address) string {
 // The commands need the node's access to the cloud.
 func (s *Facts) listAssignCommands(addresses []view.Address, target view.Member) (commands []remedy.Advice) {
 	canWrite := s.OfMember(s.Self).Report.ClaimFault == ""
-	if target.ID != s.Self || s.AssignCommand == "" || !canWrite || len(addresses) > maxNamedAddresses {
+	if target.ID != s.Self || s.AssignCommand == "" || !canWrite || len(addresses) > view.MaxNamedAddresses {
 		return nil
 	}
 	for _, ip := range addresses {

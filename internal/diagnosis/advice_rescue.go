@@ -135,21 +135,23 @@ func (s *Facts) adviseOnManualAddress() remedy.Advice {
 // formatAddCommand returns the shell command that adds ips to their interfaces. An IPv6 address is deprecated, like
 // that of a claim, so that the machine's own connections do not start from it.
 func formatAddCommand(ips []netip.Addr, interfaces map[netip.Addr]string) remedy.Command {
-	prefixes := map[string][]string{} // by the options that follow the address
+	lists := map[string][]netip.Addr{} // by the options that follow the address
 	for _, ip := range ips {
 		options := "dev " + interfaces[ip]
 		if ip.Is6() {
 			options += " preferred_lft 0"
 		}
-		prefixes[options] = append(prefixes[options], netip.PrefixFrom(ip, ip.BitLen()).String())
+		lists[options] = append(lists[options], ip)
 	}
 	var commands []string
-	for _, options := range slices.Sorted(maps.Keys(prefixes)) {
-		if list := prefixes[options]; len(list) == 1 {
-			commands = append(commands, fmt.Sprintf("sudo ip address add %s %s", list[0], options))
+	for _, options := range slices.Sorted(maps.Keys(lists)) {
+		list := lists[options]
+		prefixes := view.FormatShellList(list, fmt.Sprint("/", list[0].BitLen()))
+		if len(list) == 1 {
+			commands = append(commands, fmt.Sprintf("sudo ip address add %s %s", prefixes, options))
 		} else {
 			const loop = "for ip in %s; do sudo ip address add $ip %s; done"
-			commands = append(commands, fmt.Sprintf(loop, strings.Join(list, " "), options))
+			commands = append(commands, fmt.Sprintf(loop, prefixes, options))
 		}
 	}
 	return remedy.Command(strings.Join(commands, "; "))
@@ -167,8 +169,8 @@ func (s *Facts) adviseOnRecovery() remedy.Advice {
 	if s.Recovery.Text == "" || own.State == view.StateWitness || slices.ContainsFunc(s.Members, runs) {
 		return remedy.Advice{}
 	}
-	isRescued := func(ip view.Address) bool { return s.wasMovedByHand(ip) || s.IsManual(ip) }
-	if slices.ContainsFunc(s.Addresses, isRescued) { // There is time to read about the risk.
+	wasMovedByHand := slices.ContainsFunc(s.LostHolders, func(h view.LostHolder) bool { return h.WasGiven })
+	if wasMovedByHand || slices.ContainsFunc(s.Addresses, s.IsManual) { // There is time to read about the risk.
 		return remedy.Advise(". If the rest of the cluster is gone for good, " +
 			"read /usr/share/doc/buoy/docs/membership.md#after-the-majority-was-lost")
 	}

@@ -26,6 +26,7 @@ func (s *Facts) Complete() {
 	if s.Addresses == nil {
 		s.Addresses = []view.Address{}
 	}
+	s.indexFindings()
 	s.nameInterfaces()
 	s.markBlockedMoves()
 	s.Next = s.findSuccessor()
@@ -48,6 +49,7 @@ func (s *Facts) Complete() {
 // Diagnose computes the Problems and the rest of the view.Diagnosis anew. Call it after changing the Members or the
 // leader.
 func (s *Facts) Diagnose() {
+	s.indexFindings()
 	s.Vote, s.MayBeElsewhere, s.MayServe = s.describeVote(), s.mayOtherHaveAddress(), s.nameHoldersThatMayServe()
 	found := append([]view.Finding{}, s.duplicateFindings()...)
 	switch {
@@ -61,18 +63,17 @@ func (s *Facts) Diagnose() {
 		found = append(found, s.missingClientsFindings(found)...)
 	}
 	found = append(found, s.departedAddressFindings()...)
-	for _, w := range s.Findings {
-		isCovering := func(f view.Finding) bool { return s.coversWarning(f, w) }
-		if w.Member == "" || !slices.ContainsFunc(found, isCovering) { // Only a warning about a member can be covered.
-			found = append(found, w)
-		}
-	}
+	found = append(found, s.listUncoveredWarnings(found)...)
 	if s.Next == nil && s.Raft.Leader != "" {
 		found = append(found, s.noSpareFindings()...)
 	}
+	isHolder := map[string]bool{}
+	for _, ip := range s.Addresses {
+		isHolder[ip.Holder] = true
+	}
 	for i, f := range found {
 		m, _ := s.Member(f.Member)
-		found[i].IsUncertain = f.IsUncertain && (s.Holds(m) || f.Member == "") // A standby has no clients.
+		found[i].IsUncertain = f.IsUncertain && (isHolder[m.ID] || f.Member == "") // A standby has no clients.
 	}
 	s.explainOutages(found)
 	if s.hasNoNetwork() {
@@ -84,30 +85,54 @@ func (s *Facts) Diagnose() {
 	setProblems(&s.Status, found)
 }
 
-// coversWarning reports whether problem is the leader's finding about a holder, and already says all that the warning w
-// says.
-func (s *Facts) coversWarning(problem, w view.Finding) bool {
-	if problem.IsRedCertificate() {
-		return w.Code == view.Certificate && w.Member == problem.Member
+// listUncoveredWarnings returns the Findings, except those of which a problem about the same holder already says all.
+func (s *Facts) listUncoveredWarnings(problems []view.Finding) []view.Finding {
+	hasRedCertificate, causeOfFault := map[string]bool{}, map[string]*view.Finding{} // by the name of the holder
+	for _, problem := range problems {
+		if problem.IsRedCertificate() {
+			hasRedCertificate[problem.Member] = true
+		}
+		if problem.Code == view.HolderDown && s.Raft.Leader != "" && causeOfFault[problem.Member] == nil {
+			holder, _ := s.Member(problem.Member)
+			causeOfFault[problem.Member] = new(s.findCauseOfFault(holder))
+		}
 	}
-	if problem.Code != view.HolderDown || problem.Member != w.Member || s.Raft.Leader == "" {
-		return false
-	}
-	holder, _ := s.Member(problem.Member)
-	return w.Code == view.Unanswered || w.Code == view.Ineligible || w.IsSame(s.findCauseOfFault(holder))
+	return slices.DeleteFunc(slices.Clone(s.Findings), func(w view.Finding) bool {
+		if w.Code == view.Certificate && hasRedCertificate[w.Member] {
+			return true
+		}
+		cause := causeOfFault[w.Member]
+		return cause != nil && (w.Code == view.Unanswered || w.Code == view.Ineligible || w.IsSame(*cause))
+	})
 }
 
-// findFinding returns the first finding about member that has this code.
-func (s *Facts) findFinding(member string, code view.Code) (view.Finding, bool) {
-	i := slices.IndexFunc(s.Findings, func(f view.Finding) bool { return f.Member == member && f.Code == code })
-	if i < 0 {
-		return view.Finding{}, false
+// findingKey identifies the findings about a member that have one code.
+type findingKey struct {
+	member string
+	code   view.Code
+}
+
+// indexFindings prepares findFinding, which is called for each address while there may be a finding for each.
+func (s *Facts) indexFindings() {
+	s.firstFindings = map[findingKey]view.Finding{}
+	for _, f := range s.Findings {
+		if _, isKnown := s.findFinding(f.Member, f.Code); !isKnown {
+			s.firstFindings[findingKey{f.Member, f.Code}] = f
+		}
 	}
-	return s.Findings[i], true
+}
+
+// findFinding returns the first of the Findings about member that has this code.
+func (s *Facts) findFinding(member string, code view.Code) (view.Finding, bool) {
+	f, found := s.firstFindings[findingKey{member, code}]
+	return f, found
 }
 
 // Warn adds f to the Findings and the Problems, and updates Health.
-func (s *Facts) Warn(f view.Finding) { addWarning(&s.Diagnosis, f) }
+func (s *Facts) Warn(f view.Finding) {
+	addWarning(&s.Diagnosis, f)
+	s.indexFindings()
+}
 
 // addWarning is Warn for a status that may have come from the leader.
 func addWarning(shown *view.Diagnosis, f view.Finding) {

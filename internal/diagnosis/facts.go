@@ -64,6 +64,8 @@ type Facts struct {
 
 	members   map[string]*MemberFacts // by name
 	addresses map[netip.Addr]*AddressFacts
+	// firstFindings is an index of the Findings. It is replaced and never changed, so a clone may share it.
+	firstFindings map[findingKey]view.Finding
 }
 
 // MachineFacts is what package survey finds out about this node's machine, if the node has lost contact with others.

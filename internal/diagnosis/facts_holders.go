@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm"
@@ -47,13 +48,14 @@ func (s *Facts) NoteOwnManual(ip *view.Address) {
 
 // AddLostHolders corrects the holders of the addresses, and what is known about their clients. Call it before Diagnose.
 func (s *Facts) AddLostHolders(all []view.LostHolder) {
+	positions := indexAddresses(s.Addresses)
 	for _, h := range all {
 		m := slices.IndexFunc(s.Members, func(m view.Member) bool { return m.ID == h.Member })
-		a := slices.IndexFunc(s.Addresses, func(a view.Address) bool { return a.IP == h.IP })
-		if h.Member == "" && h.Accepts && a >= 0 {
+		a, isListed := positions[h.IP]
+		if h.Member == "" && h.Accepts && isListed {
 			s.noteReached(&s.Addresses[a])
 		}
-		if m < 0 || a < 0 {
+		if m < 0 || !isListed {
 			continue
 		}
 		h.HasTakenOver = s.Addresses[a].Holder != h.Member
@@ -80,6 +82,15 @@ func (s *Facts) AddLostHolders(all []view.LostHolder) {
 		}
 		s.LostHolders = append(s.LostHolders, h)
 	}
+}
+
+// indexAddresses returns the position of each of the addresses.
+func indexAddresses(addresses []view.Address) map[netip.Addr]int {
+	positions := make(map[netip.Addr]int, len(addresses))
+	for i := range addresses {
+		positions[addresses[i].IP] = i
+	}
+	return positions
 }
 
 // noteReached records that ip accepts connections, on whichever machine. That does not count if a member that answers
@@ -121,15 +132,22 @@ func (s *Facts) ListClientPorts() (ports []uint16) {
 // before Diagnose, unless an election is in progress or Others is set: a hint lags behind a move, so a log that is up
 // to date knows better.
 func (s *Facts) UseHints() {
+	hasHolder := map[netip.Addr]bool{}
+	for _, h := range s.LostHolders {
+		hasHolder[h.IP] = hasHolder[h.IP] || h.Member != ""
+	}
+	var hinted []view.LostHolder
+	for _, ip := range s.Addresses {
+		if !hasHolder[ip.IP] && (len(ip.SeenOn) == 1 || s.IsDuplicate(ip)) {
+			hinted = append(hinted, view.LostHolder{IP: ip.IP, Member: ip.SeenOn[0]})
+		}
+	}
+	s.AddLostHolders(hinted)
+	if s.OnOwnNetwork() || s.HoldsAlone || s.LacksHolderProgram {
+		return
+	}
 	for i := range s.Addresses {
-		ip := &s.Addresses[i]
-		if slices.ContainsFunc(s.LostHolders, func(h view.LostHolder) bool { return h.IP == ip.IP && h.Member != "" }) {
-			continue
-		}
-		if len(ip.SeenOn) == 1 || s.IsDuplicate(*ip) {
-			s.AddLostHolders([]view.LostHolder{{IP: ip.IP, Member: ip.SeenOn[0]}})
-		}
-		if !s.OnOwnNetwork() && !s.HoldsAlone && !s.LacksHolderProgram {
+		if ip := &s.Addresses[i]; !hasHolder[ip.IP] {
 			ip.IsUnconfirmed = true
 			if ip.State == view.AddressClaimed { // Only the hint has shown it there.
 				ip.State, ip.VerifiedAt = view.AddressUnverified, nil

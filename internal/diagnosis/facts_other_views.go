@@ -84,13 +84,13 @@ func listOwnKeptAddresses(status view.Status) (kept []view.LostHolder) {
 
 // addOwnHint adds the member whose own view is theirs to the SeenOn or the NotOn of each address, as its hint says.
 func (s *Facts) addOwnHint(theirs view.Status) {
-	isThere := func(ip view.Address) bool { return slices.Contains(ip.SeenOn, theirs.Self) }
-	isNotThere := func(ip view.Address) bool { return slices.Contains(ip.NotOn, theirs.Self) }
-	for i, ip := range s.Addresses {
-		if theirs.HasAddress(ip.IP, isThere) {
-			s.Addresses[i].SeenOn = addName(ip.SeenOn, theirs.Self)
-		} else if theirs.HasAddress(ip.IP, isNotThere) {
-			s.Addresses[i].NotOn = addName(ip.NotOn, theirs.Self)
+	positions := indexAddresses(s.Addresses)
+	for _, there := range theirs.Addresses {
+		switch i, isListed := positions[there.IP]; {
+		case isListed && slices.Contains(there.SeenOn, theirs.Self):
+			s.Addresses[i].SeenOn = addName(s.Addresses[i].SeenOn, theirs.Self)
+		case isListed && slices.Contains(there.NotOn, theirs.Self):
+			s.Addresses[i].NotOn = addName(s.Addresses[i].NotOn, theirs.Self)
 		}
 	}
 }

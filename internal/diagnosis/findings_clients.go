@@ -2,7 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
-	"slices"
+	"net/netip"
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/remedy"
@@ -60,9 +60,12 @@ func (s *Facts) clientsFinding(ip view.Address, holder view.Member) (view.Findin
 // an address for which one of the problems already says that clients fail. The warning is a guess, so it must not be
 // IsUncertain, which would cause the alert about an outage.
 func (s *Facts) missingClientsFindings(problems []view.Finding) (found []view.Finding) {
+	isExplained := map[netip.Addr]bool{}
+	for _, f := range problems {
+		isExplained[f.Address] = isExplained[f.Address] || f.MayHarmClients()
+	}
 	for _, ip := range s.Addresses {
-		isExplained := func(f view.Finding) bool { return f.Address == ip.IP && f.MayHarmClients() }
-		if ip.MissingClients == nil || ip.MissingClients.SeenBy == "" || slices.ContainsFunc(problems, isExplained) {
+		if ip.MissingClients == nil || ip.MissingClients.SeenBy == "" || isExplained[ip.IP] {
 			continue
 		}
 		fact := fmt.Sprintf("no client has reached %s on %s, although it had regular clients on %s before it moved",

@@ -126,28 +126,26 @@ func (s Status) hasMissingClients(addr netip.Addr) bool {
 // or is expected during a drain.
 func (s Diagnosis) ListProblemsToAlert() []Finding {
 	all := indexFindings(s.Findings, s.Problems)
-	return slices.DeleteFunc(s.ShownProblems(), func(f Finding) bool { return s.needsNoAlert(f, all) })
+	wasAlerted := map[netip.Addr]bool{} // People have had the alert about the missing clients of these addresses.
+	for _, ip := range s.Addresses {
+		if ip.MissingClients != nil && ip.MissingClients.WasAlerted {
+			wasAlerted[ip.IP] = true
+		}
+	}
+	return slices.DeleteFunc(s.ShownProblems(), func(f Finding) bool {
+		return (f.Code == ClientsMissing && wasAlerted[f.Address]) || s.needsNoAlert(f, all)
+	})
 }
 
-// needsNoAlert reports whether ListProblemsToAlert leaves f out. all has the Findings and the Problems.
+// needsNoAlert reports whether f causes another alert, or is expected. all has the Findings and the Problems.
 func (s Status) needsNoAlert(f Finding, all findingIndex) bool {
 	m, _ := s.Member(f.Member)
 	if m.State == StateDrained && f.Code == FailedCheck { // If the member still has clients, another finding says what they get.
 		return true
 	}
-	if s.wasAlertedBefore(f) {
-		return true
-	}
 	isSentAsRole := m.State == StateFault && !m.LacksAlerts && slices.Contains([]Code{FailedCheck, Ineligible, HolderDown, Damped}, f.Code)
 	isSentAsNoneEligible := f.Code == Unheld && !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Eligible })
 	return isSentAsRole || isSentAsNoneEligible || all.hasRelated(f, f.sharesFaultWithAlert)
-}
-
-// wasAlertedBefore reports whether f is a warning about missing clients of which people have had the alert.
-func (s Status) wasAlertedBefore(f Finding) bool {
-	return f.Code == ClientsMissing && slices.ContainsFunc(s.Addresses, func(ip Address) bool {
-		return ip.IP == f.Address && ip.MissingClients != nil && ip.MissingClients.WasAlerted
-	})
 }
 
 // sharesFaultWithAlert reports whether other has a kind of alert of its own, and is most likely the cause or a consequence of f.

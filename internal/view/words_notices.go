@@ -36,10 +36,11 @@ func (n Notice) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// Notices returns the ShownProblems for people. Findings that differ only in their subject are one Notice.
+// Notices returns the ShownProblems for people. Findings that differ only in their address or their member are one
+// Notice.
 func (s Status) Notices() (notices []Notice) {
 	var groups [][]Finding
-	for _, f := range s.ShownProblems() {
+	for _, f := range s.listProblemsByFate() { // Their number does not grow with the addresses.
 		if i := slices.IndexFunc(groups, func(group []Finding) bool { return s.canMerge(group[0], f) }); i >= 0 {
 			groups[i] = append(groups[i], f)
 		} else {
