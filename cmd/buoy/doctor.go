@@ -80,7 +80,7 @@ func printFindings(cmd *cobra.Command, n doctor.Node, asJSON bool) error {
 	if asJSON {
 		err = output.JSON(out, all)
 	} else {
-		printForPeople(out, status, all)
+		printForPeople(out, status, doctor.ListForPeople(all, n.Config.FloatingIPs, status))
 	}
 	if err == nil && slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.State == doctor.Problem }) {
 		err = errSilentFailure
@@ -88,18 +88,16 @@ func printFindings(cmd *cobra.Command, n doctor.Node, asJSON bool) error {
 	return err
 }
 
-// printForPeople prints the findings that are not hidden, and counts them. status is that of the daemon, if it answers.
-func printForPeople(out io.Writer, status view.Status, all []doctor.Finding) {
+// printForPeople prints the findings, and counts them. status is that of the daemon, if it answers.
+func printForPeople(out io.Writer, status view.Status, shown []doctor.Finding) {
 	if len(status.Members) > 0 {
 		output.Entry(out, "", status.Verdict()+"\n")
 	}
 	count := map[string]int{}
-	for _, f := range all {
-		if !f.IsHidden {
-			count[string(f.State)]++
-			output.Finding(out, string(f.State), f.Check, f.Fact(), f.Remedy)
-			output.Details(out, f.Details)
-		}
+	for _, f := range shown {
+		count[string(f.State)]++
+		output.Finding(out, string(f.State), f.Check, f.Fact(), f.Remedy)
+		output.Details(out, f.Details)
 	}
 	output.FindingCount(out, count)
 	if advice := hostcheck.AdviseOnAlerts(status); advice != "" {

@@ -19,7 +19,7 @@ func (s Status) Headline() string {
 	var holders, places []string
 	for _, ip := range s.Addresses {
 		if len(s.Addresses) == 1 || (!ip.isSettled() && !s.Electing()) {
-			return s.DescribePlace(ip)
+			return s.describeAlike(ip, s.Addresses, s.DescribePlace)
 		}
 		verb := " on "
 		if len(places) == 0 {

@@ -51,32 +51,47 @@ func (ip Address) DescribeFailingStandbys(member string) string {
 	return fmt.Sprintf("no standby can serve the clients of %s, because %s", ip.IP, ip.Succession.Reason)
 }
 
-// DescribeLosses returns a line for each address whose clients may lose something when member goes out of service, with the way back.
+// DescribeLosses returns a line for each group of addresses whose clients may lose something when member goes out of
+// service, with the way back.
 // That includes the address of another drained holder, which may have counted on member. rejoin is the command that puts member into
 // service again. During a pause, the lines say what would happen after it.
 func (s Status) DescribeLosses(member, rejoin string) (lines []string) {
-	for _, ip := range s.Addresses {
+	losing := slices.DeleteFunc(slices.Clone(s.Addresses), func(ip Address) bool {
 		next := cmp.Or(ip.Succession, &Succession{})
 		holder, _ := s.Member(next.From)
-		if next.To == "" || next.To == member || (holder.ID != member && holder.Drain == nil) {
-			continue
-		}
-		undo := "sudo buoy undrain " + holder.ID
-		if holder.ID == member {
-			undo = rejoin
-		}
-		switch resume := fmt.Sprintf(`"buoy resume" would move %s to %s`, ip.IP, next.To); {
-		case s.Paused != nil && next.Loss == "":
-			lines = append(lines, resume)
-		case s.Paused != nil:
-			lines = append(lines, fmt.Sprintf("%s, although %s. To keep the address on %s, first run: %s", resume, next.Loss, holder.ID, undo))
-		case next.Loss != "":
-			const format = "%s, so clients of %s may get errors. If they do, get the address back: %s && %s"
-			transfer := string(s.FormatTransferCommand(ip, holder.ID))
-			lines = append(lines, fmt.Sprintf(format, next.Loss, ip.IP, undo, transfer))
-		}
+		isConcerned := next.To != "" && next.To != member && (holder.ID == member || holder.Drain != nil)
+		return !isConcerned || (s.Paused == nil && next.Loss == "")
+	})
+	fateOf := func(ip Address) Fate {
+		return Fate{Address: ip.IP, Kind: ip.Succession.From + " " + ip.Succession.To, Text: ip.Succession.Loss}
+	}
+	for _, group := range GroupByFate(s.ListIPs(), losing, fateOf) {
+		lines = append(lines, s.describeLoss(group, member, rejoin))
 	}
 	return lines
+}
+
+// describeLoss returns one line of DescribeLosses.
+func (s Status) describeLoss(group Group[Address], member, rejoin string) string {
+	ip := group.Items[0]
+	next, addresses := ip.Succession, group.Mention(ip.IP.String())
+	undo := "sudo buoy undrain " + next.From
+	if next.From == member {
+		undo = rejoin
+	}
+	switch resume := fmt.Sprintf(`"buoy resume" would move %s to %s`, addresses, next.To); {
+	case s.Paused != nil && next.Loss == "":
+		return resume
+	case s.Paused != nil:
+		const format = "%s, although %s. To keep the address on %s, first run: %s"
+		return fmt.Sprintf(format, resume, next.Loss, next.From, undo)
+	}
+	transfer := group.RepeatCommand(string(s.FormatTransferCommand(ip, next.From)), "")
+	if len(group.IPs) == len(s.Addresses) {
+		transfer = Status{}.FormatTransferCommand(ip, next.From) // Without --ip, it moves all addresses.
+	}
+	const format = "%s, so clients of %s may get errors. If they do, get the address back: %s && %s"
+	return fmt.Sprintf(format, next.Loss, addresses, undo, string(transfer))
 }
 
 // AdviseOnFailingStandbys returns the advice that follows DescribeFailingStandbys when a member may not leave.

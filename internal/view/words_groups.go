@@ -182,6 +182,14 @@ func (g AddressGroup) Mention(text string) string {
 	return text
 }
 
+// ListIfCounted returns the addresses if Mention only counts them, and otherwise nil.
+func (g AddressGroup) ListIfCounted() []netip.Addr {
+	if len(g.IPs) <= MaxNamedAddresses {
+		return nil
+	}
+	return g.IPs
+}
+
 // describeOthers returns the addresses after the first, beginning with "and".
 func (g AddressGroup) describeOthers() string {
 	others := fmt.Sprintf("%d other addresses", len(g.IPs)-1)

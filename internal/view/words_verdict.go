@@ -36,7 +36,7 @@ func (c Clients) describePlace() string {
 	where := s.describeLastSeen()
 	switch bad := c.listBadCauses(); {
 	case len(bad) > 0:
-		where = s.describePlaceOf(*bad[0].Finding)
+		where = c.describePlaceOf(*bad[0].Finding)
 	case !c.Outcome.IsGood():
 		return ""
 	case s.ExpectsLeader():
@@ -79,17 +79,25 @@ func (c Clients) nameServers() (names []string) {
 }
 
 // describePlaceOf returns where the address is that problem concerns, or "" if the verdict is not to say that.
-func (s Status) describePlaceOf(problem Finding) string {
+func (c Clients) describePlaceOf(problem Finding) string {
+	s := c.status
 	i := slices.IndexFunc(s.Addresses, func(ip Address) bool { return ip.IP == problem.Address })
-	switch {
-	case i < 0:
+	if i < 0 {
 		return s.describeLastSeen()
+	}
+	var alike []Address // Their clients get the same.
+	for _, a := range c.Addresses {
+		if a.Outcome == c.Addresses[i].Outcome {
+			alike = append(alike, *a.Address)
+		}
+	}
+	switch {
 	case s.Addresses[i].IsOnlyLastSeen():
-		return s.Addresses[i].describeLastSeen()
+		return s.describeAlike(s.Addresses[i], alike, Address.describeLastSeen)
 	case problem.Code == Unheld:
 		return ""
 	}
-	return s.DescribePlace(s.Addresses[i])
+	return s.describeAlike(s.Addresses[i], alike, s.DescribePlace)
 }
 
 // Summarize returns the verdict and, on the lines below it, the most harmful finding.

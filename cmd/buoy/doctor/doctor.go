@@ -68,6 +68,7 @@ type Finding struct {
 
 	explainable bool          // the finding is about a check of HAProxy, and a change of haproxy.cfg may be its cause
 	inStatus    *view.Finding // nil unless the finding comes from the status
+	subject     netip.Addr    // the floating IP that an examination of each address has found this for
 }
 
 // Fact returns what was found, without the Details.

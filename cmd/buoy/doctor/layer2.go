@@ -11,6 +11,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/cmd/buoy/wiring"
 	"github.com/buoy-lb/buoy/internal/remedy"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // examineLayer2 examines whether each interface can carry the floating IPs, and whether keep_without_majority can work.
@@ -27,7 +28,8 @@ func (d *doctor) examineLayer2() []Finding {
 			fact, advice := remedy.Split(err)
 			found, lacksCarrier = append(found, newWarning(check, advice, "%s", fact)), true
 		} else {
-			found = append(found, newOK(check, "interface %s can carry %v", iface.Name, iface.IPs))
+			addresses := view.FormatAddressList(iface.IPs)
+			found = append(found, newOK(check, "interface %s can carry %s", iface.Name, addresses))
 		}
 	}
 	switch err := d.AsRoot.CannotKeep; {

@@ -32,7 +32,9 @@ func (d *doctor) examineListeners(ctx context.Context) []Finding {
 	if d.Config.Provider.Cloud != nil { // Only with a cloud is the local address of a floating IP known.
 		bound := d.findBoundPorts(ctx)
 		for _, ip := range d.Config.FloatingIPs {
-			found = append(found, d.examineLocalAddr(ctx, ip, bound)...)
+			for _, f := range d.examineLocalAddr(ctx, ip, bound) {
+				found = append(found, f.about(ip))
+			}
 		}
 	}
 	return slices.Concat(found, d.examineAdvertisedAddr(ctx), d.examineSitePorts(len(defaults) > 0))

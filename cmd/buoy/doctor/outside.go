@@ -68,6 +68,7 @@ func examineProbes(s view.Status) (found []Finding) {
 			"the address does not move when clients cannot reach the holder, because %s does not watch that", strings.Join(idle, " and ")))
 	}
 	for _, ip := range s.Addresses {
+		add := func(f Finding) { found = append(found, f.about(ip.IP)) }
 		var working []string
 		for _, kind := range ip.WorkingProbes {
 			working = append(working, cmp.Or(probeDescriptions[kind], string(kind)))
@@ -76,20 +77,20 @@ func examineProbes(s view.Status) (found []Finding) {
 		switch {
 		case ip.IsUnprobed:
 			const fact = "%s is not probed: buoy watches the carrier of %s"
-			found = append(found, newOK(outsideCheck, fact, ip.IP, ip.Interface))
+			add(newOK(outsideCheck, fact, ip.IP, ip.Interface))
 		case s.Pair && !isReachedByMembers(ip) && slices.ContainsFunc(s.Problems, func(f view.Finding) bool { return f.Code == view.PairBlind }):
 			continue // The daemon's finding says it.
 		case s.Pair && !isWarmingUp && len(idle) == 0 && !isReachedByMembers(ip):
-			found = append(found, newWarning(outsideCheck, adviseOnProbes(clouds.Of(own.Provider), public),
+			add(newWarning(outsideCheck, adviseOnProbes(clouds.Of(own.Provider), public),
 				"the standby does not reach %s from outside: %s", ip.IP, blindStandbyRisk))
 		case len(working) > 0:
-			found = append(found, newOK(outsideCheck, "probes of %s work: %s", ip.IP, strings.Join(working, "; ")))
+			add(newOK(outsideCheck, "probes of %s work: %s", ip.IP, strings.Join(working, "; ")))
 		case len(idle) > 0:
 			continue
 		case isWarmingUp:
-			found = append(found, newSkipped(outsideCheck, fmt.Sprintf("the probes of %s have not begun to work yet", ip.IP)))
+			add(newSkipped(outsideCheck, fmt.Sprintf("the probes of %s have not begun to work yet", ip.IP)))
 		default:
-			found = append(found, newWarning(outsideCheck, adviseOnProbes(clouds.Of(own.Provider), public),
+			add(newWarning(outsideCheck, adviseOnProbes(clouds.Of(own.Provider), public),
 				"buoy is blind from outside: no probe of %s has worked, so it notices only a lost link, route or address", ip.IP))
 		}
 	}

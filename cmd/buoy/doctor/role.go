@@ -32,11 +32,13 @@ func (d *doctor) examineRole(ctx context.Context, provider assigner.Provider, se
 		case errors.Is(err, assigner.ErrNoRights):
 			return append(found, d.explainMissingRights(ctx, provider, err))
 		case err != nil:
-			found = append(found, d.explainRoleError(err))
+			found = append(found, d.explainRoleError(err).about(ip))
 		case canTest:
-			found = append(found, newOK(roleCheck, "sees %s, held by %s, and may move it, as a dry run shows", ip, d.describeHolder(h.Instance, self)))
+			const fact = "sees %s, held by %s, and may move it, as a dry run shows"
+			found = append(found, newOK(roleCheck, fact, ip, d.describeHolder(h.Instance, self)).about(ip))
 		default:
-			found = append(found, newOK(roleCheck, "sees %s, held by %s", ip, d.describeHolder(h.Instance, self)))
+			const fact = "sees %s, held by %s"
+			found = append(found, newOK(roleCheck, fact, ip, d.describeHolder(h.Instance, self)).about(ip))
 		}
 	}
 	return found

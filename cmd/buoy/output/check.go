@@ -12,6 +12,7 @@ import (
 	"github.com/buoy-lb/buoy/healthcheck"
 	"github.com/buoy-lb/buoy/internal/notify"
 	"github.com/buoy-lb/buoy/internal/redact"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 // pairComparisonTime is about how long the standby of a pair compares itself with a lost holder before it takes the address.
@@ -25,10 +26,11 @@ func Configuration(w io.Writer, path string, c *config.Config) {
 	}
 	printRow("node", "%s of cluster %s, %s, at %s", c.Node.ID, c.Cluster, c.Node.Role, c.Node.Advertise)
 	if c.Node.Role == config.RoleBalancer {
-		printRow("addresses", "%v, provider %s, verified every %v", c.FloatingIPs, c.Provider.Kind, c.Provider.VerifyInterval)
+		printRow("addresses", "%s, provider %s, verified every %v",
+			view.FormatAddressList(c.FloatingIPs), c.Provider.Kind, c.Provider.VerifyInterval)
 		if c.HasOtherInterfaces() {
 			for _, iface := range c.ListInterfaces() {
-				printRow("interface", "%s: %v", iface.Name, iface.IPs)
+				printRow("interface", "%s: %s", iface.Name, view.FormatAddressList(iface.IPs))
 			}
 		}
 		if ports := describePorts(c); ports != "" {
