@@ -30,8 +30,6 @@ type Facts struct {
 	Reason fsm.Reason
 	// MaxPerInstance is how many addresses of one family a machine can have; 0 means any number.
 	MaxPerInstance int
-	// Spread says that the addresses move independently of each other.
-	Spread bool
 
 	// Successors are the members that would get the first address if its holder failed now, best first; empty without a
 	// leader. Rival and WhyFirst explain their order, as in placement.Succession.

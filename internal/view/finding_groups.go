@@ -13,15 +13,15 @@ import (
 // Fate returns what f says about its address. The commands are part of the Kind, so that one loop can run them for
 // all addresses of a group.
 func (f Finding) Fate() Fate {
-	kind := []string{string(f.Health), string(f.Code), f.Member, string(f.Cause), fmt.Sprint(f.IsUncertain)}
-	return Fate{Address: f.concernedAddress(), Kind: strings.Join(append(kind, f.Commands...), "\n"), Text: f.Text}
+	kind := fmt.Sprintln(f.Health, f.Code, f.Member, f.IsUncertain, len(f.Commands), f.Cause, f.Commands)
+	return Fate{Address: f.concernedAddress(), Kind: kind, Text: f.Text}
 }
 
 // listProblemsByFate returns the ShownProblems, with one finding for all addresses that share a fate.
 func (s Status) listProblemsByFate() (problems []Finding) {
 	for _, group := range GroupByFate(s.ListIPs(), s.ShownProblems(), Finding.Fate) {
 		if !s.RepeatsWriteFault(group.Items[0]) {
-			problems = append(problems, s.ExtendToGroup(group.Items[0], group.AddressGroup))
+			problems = append(problems, s.MergeFindings(group))
 		}
 	}
 	return problems
@@ -40,8 +40,9 @@ func (s Status) RepeatsWriteFault(f Finding) bool {
 	})
 }
 
-// ExtendToGroup returns f, which is about the first address of group, as a finding about all of them.
-func (s Status) ExtendToGroup(f Finding, group AddressGroup) Finding {
+// MergeFindings returns the first finding of group, as a finding about all its addresses.
+func (s Status) MergeFindings(group Group[Finding]) Finding {
+	f := group.Items[0]
 	if len(group.IPs) == 1 {
 		return f
 	}
@@ -56,9 +57,12 @@ func (s Status) ExtendToGroup(f Finding, group AddressGroup) Finding {
 	if f.Member == "" {
 		f.ListStatement = nil // Its subjects would be addresses.
 	}
-	query := s.formatProblemQuery(f, group)
+	query := s.formatProblemQuery(f, group.AddressGroup)
 	f.Commands, f.ListRemedy = slices.Clone(f.Commands), slices.Clone(f.ListRemedy)
 	for i, command := range f.Commands {
+		if command == group.Items[1].Commands[i] {
+			continue // It is the same for all, even if it names one address.
+		}
 		single, loop := remedy.Command(command), group.RepeatCommand(command, query)
 		f.Commands[i], f.Remedy = string(loop), strings.ReplaceAll(f.Remedy, single.String(), loop.String())
 		for j, part := range f.ListRemedy {

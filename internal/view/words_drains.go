@@ -87,7 +87,7 @@ func (s Status) describeLoss(group Group[Address], member, rejoin string) string
 		return fmt.Sprintf(format, resume, next.Loss, next.From, undo)
 	}
 	transfer := group.RepeatCommand(string(s.FormatTransferCommand(ip, next.From)), "")
-	if len(group.IPs) == len(s.Addresses) {
+	if !s.Spread && len(group.IPs) == len(s.Addresses) {
 		transfer = Status{}.FormatTransferCommand(ip, next.From) // Without --ip, it moves all addresses.
 	}
 	const format = "%s, so clients of %s may get errors. If they do, get the address back: %s && %s"

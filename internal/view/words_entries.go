@@ -23,24 +23,34 @@ type AddressEntry struct {
 // ListAddressEntries returns the addresses as people see them. If there are groups, the exceptions come first.
 func (s Status) ListAddressEntries() (entries []AddressEntry) {
 	troubles := map[netip.Addr]string{} // the findings about each address
-	for _, f := range s.Problems {
-		troubles[f.concernedAddress()] += fmt.Sprint(f.Code, f.MayHarmClients())
+	for _, f := range s.ShownProblems() {
+		if f.Code != NoLeader { // That finding names one address, and is about all.
+			troubles[f.concernedAddress()] += fmt.Sprint(f.Code, f.MayHarmClients())
+		}
 	}
-	groups := GroupByFate(s.ListIPs(), s.JudgeClients().Addresses, func(a AddressClients) Fate {
+	rank := func(a AddressClients) int {
+		switch {
+		case a.PageHealth() == HealthDegraded:
+			return 0
+		case !a.Outcome.IsGood():
+			return 1
+		case troubles[a.IP] != "", !a.isSettled():
+			return 2
+		}
+		return 3
+	}
+	addresses, hasGroups := s.JudgeClients().Addresses, len(s.Addresses) > MaxNamedAddresses
+	if hasGroups { // The worst address of a group stands for it.
+		slices.SortStableFunc(addresses, func(a, b AddressClients) int { return rank(a) - rank(b) })
+	}
+	groups := GroupByFate(s.ListIPs(), addresses, func(a AddressClients) Fate {
 		fate := s.describeFate(*a.Address)
-		fate.Kind += fmt.Sprint(a.Outcome, troubles[a.IP])
+		fate.Kind += fmt.Sprint(a.Outcome.IsGood(), troubles[a.IP])
 		return fate
 	})
-	if len(s.Addresses) > MaxNamedAddresses {
-		rank := func(a AddressClients) int {
-			if troubles[a.IP] != "" || !a.isSettled() {
-				return 0
-			}
-			return 1
-		}
+	if hasGroups {
 		slices.SortStableFunc(groups, func(a, b Group[AddressClients]) int {
-			x, y := a.Items[0], b.Items[0]
-			return cmp.Or(cmp.Compare(y.Outcome, x.Outcome), rank(x)-rank(y), len(a.IPs)-len(b.IPs))
+			return cmp.Or(rank(a.Items[0])-rank(b.Items[0]), len(a.IPs)-len(b.IPs))
 		})
 	}
 	for _, group := range groups {
@@ -54,10 +64,10 @@ func (s Status) describeFate(ip Address) Fate {
 	moving, pin, wait := cmp.Or(ip.Moving, &Moving{}), cmp.Or(ip.Pinned, &Pin{}), cmp.Or(ip.Wait, &Wait{})
 	kind := fmt.Sprintln(ip.Holder, ip.Instance == "", ip.State, ip.Interface, s.KnowsOnlyLastHolder(ip), moving.To,
 		pin.Instead, wait.Code, wait.Member, wait.Interface, wait.IsBlocked)
-	if ip.Moving != nil { // The status says nothing else about such an address.
-		return Fate{ip.IP, kind, s.DescribePlace(ip) + wait.Reason}
+	if ip.Moving == nil { // Otherwise the status shows only the move.
+		kind += s.VerifiedText(ip)
 	}
-	return Fate{ip.IP, kind + s.VerifiedText(ip), s.DescribePlace(ip) + wait.Reason}
+	return Fate{Address: ip.IP, Kind: kind, Text: s.DescribePlace(ip) + "\n" + wait.Reason}
 }
 
 func (s Status) newAddressEntry(group Group[AddressClients]) AddressEntry {
@@ -83,7 +93,7 @@ func (s Status) newAddressEntry(group Group[AddressClients]) AddressEntry {
 func (s Status) formatUnpinCommand(ip Address, group AddressGroup) remedy.Command {
 	target := ip.Pinned.Instead
 	belongsElsewhere := func(other Address) bool { return other.Pinned == nil || other.Pinned.Instead != target }
-	if !slices.ContainsFunc(s.Addresses, belongsElsewhere) {
+	if !s.Spread && !slices.ContainsFunc(s.Addresses, belongsElsewhere) {
 		return Status{}.FormatTransferCommand(ip, target) // Without --ip, it moves all addresses.
 	}
 	query := fmt.Sprintf(".floating_ips[] | select(.holder == %q and .pinned.instead == %q) | .ip", ip.Holder, target)

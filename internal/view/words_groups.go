@@ -182,12 +182,12 @@ func (g AddressGroup) Mention(text string) string {
 	return text
 }
 
-// ListIfCounted returns the addresses if Mention only counts them, and otherwise nil.
+// ListIfCounted returns the addresses in ascending order if Mention only counts them, and otherwise nil.
 func (g AddressGroup) ListIfCounted() []netip.Addr {
 	if len(g.IPs) <= MaxNamedAddresses {
 		return nil
 	}
-	return g.IPs
+	return slices.SortedFunc(slices.Values(g.IPs), netip.Addr.Compare)
 }
 
 // describeOthers returns the addresses after the first, beginning with "and".

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -14,14 +15,16 @@ import (
 func ListForPeople(all []Finding, ips []netip.Addr, status view.Status) (shown []Finding) {
 	visible := slices.DeleteFunc(slices.Clone(all), func(f Finding) bool { return f.IsHidden })
 	for _, group := range view.GroupByFate(slices.Concat(ips, status.ListIPs()), visible, Finding.describeFate) {
-		first := group.Items[0]
-		switch {
+		switch first := group.Items[0]; {
 		case first.inStatus != nil && first.State != Problem && status.RepeatsWriteFault(*first.inStatus):
 			continue
-		case len(group.IPs) > 1:
-			first = first.extendToGroup(group.AddressGroup, status)
+		case len(group.Items) == 1:
+			shown = append(shown, first)
+		case first.inStatus != nil:
+			shown = append(shown, mergeStatusFindings(group, status))
+		default:
+			shown = append(shown, mergeOwnFindings(group))
 		}
-		shown = append(shown, first)
 	}
 	return shown
 }
@@ -33,19 +36,24 @@ func (f Finding) describeFate() view.Fate {
 		fate.Kind += f.Check
 		return fate
 	}
-	return view.Fate{Address: f.subject, Kind: fmt.Sprintln(f.Check, f.State, f.Code), Text: f.Fact() + f.Remedy}
+	kind := fmt.Sprintln(f.Check, f.State, f.Code)
+	return view.Fate{Address: f.subject, Kind: kind, Text: f.Fact() + "\n" + f.Remedy}
 }
 
-// extendToGroup returns f, which is about the first address of group, with the words for all of them.
-func (f Finding) extendToGroup(group view.AddressGroup, status view.Status) Finding {
-	if f.inStatus != nil {
-		extended := status.ExtendToGroup(*f.inStatus, group)
-		f.Brief = extended.Fact()
-		if f.Remedy == f.inStatus.Remedy {
-			f.Remedy = extended.Remedy
-		}
-		return f
+// mergeStatusFindings returns one finding for a group of findings that are in the words of the status.
+func mergeStatusFindings(group view.Group[Finding], status view.Status) Finding {
+	inStatus := view.Group[view.Finding]{AddressGroup: group.AddressGroup}
+	for _, f := range group.Items {
+		inStatus.Items = append(inStatus.Items, *f.inStatus)
 	}
+	f, merged := group.Items[0], status.MergeFindings(inStatus)
+	f.Brief, f.Remedy = merged.Fact(), cmp.Or(merged.Remedy, f.Remedy)
+	return f
+}
+
+// mergeOwnFindings returns one finding for a group of findings that only the doctor has.
+func mergeOwnFindings(group view.Group[Finding]) Finding {
+	f := group.Items[0]
 	fact := group.Mention(f.Fact())
 	if fact == f.Fact() {
 		fact = group.Mention(f.subject.String()) + ": " + fact
