@@ -25,8 +25,8 @@ func TestE2EStatusPageOfTheLargestSite(t *testing.T) {
 		shown.Store(s)
 		live.awaitTrue(fmt.Sprintf("document.querySelector('dd').textContent.startsWith('%s.')", name))
 		live.awaitTrue("document.querySelectorAll('.headline li, .address').length <= 4")
-		live.awaitTrue(fmt.Sprintf("%s.flatMap((fold) => fold.lastElementChild.textContent.match(/\\S+/g)).length === %d",
-			folds, limits.MaxFloatingIPs))
+		const listed = folds + `.flatMap((fold) => fold.lastElementChild.textContent.match(/\S+/g))`
+		live.awaitTrue(fmt.Sprintf("%s.length === %d", listed, limits.MaxFloatingIPs))
 		takePictures(live, "large "+name)
 		live.resize(360)
 		live.eval(folds + ".forEach((fold) => fold.open = true)")

@@ -65,7 +65,8 @@ func TestWhichAddressesShareANotice(t *testing.T) {
 				found := []view.Finding{newUnconfirmed(ip, "no "+ip.String())}
 				if i == 0 {
 					cause := view.ErrorCause{Key: view.CauseOtherError, Text: found[0].Output}
-					found = append(found, view.NewSharedFinding(view.CannotWrite, "lb1", "{subject} fails").WithError(cause))
+					f := view.NewSharedFinding(view.CannotWrite, "lb1", "{subject} fails")
+					found = append(found, f.WithError(cause))
 				}
 				return found
 			},
@@ -119,7 +120,8 @@ func TestRepeatedCommandRunsForEachAddress(t *testing.T) {
 
 func TestScatteredAddressesComeFromTheJSON(t *testing.T) {
 	s := newStatusWithFindings(listAddresses("192.0.2.1", 40, 300), func(_ int, ip netip.Addr) []view.Finding {
-		return []view.Finding{view.NewFinding(view.Duplicate, "twice").At(ip).Advise("%s", remedy.Commandf("flush %s", ip))}
+		f := view.NewFinding(view.Duplicate, "twice").At(ip)
+		return []view.Finding{f.Advise("%s", remedy.Commandf("flush %s", ip))}
 	})
 	const want = `for ip in $(sudo buoy status --json | jq -r '.problems[] | select(.code == "duplicate") | ` +
 		`.address // empty'); do flush $ip; done`

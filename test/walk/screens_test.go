@@ -138,7 +138,8 @@ func compareScreens(t *testing.T, addresses int, names ...string) {
 					maxLines, maxBytes = maxLines+6, maxBytes+700+addresses*len("203.0.113.255 ")
 				}
 				if lines := strings.Count(text, "\n"); lines > maxLines || len(text) > maxBytes {
-					t.Errorf("%s: %d lines and %d bytes, want at most %d and %d", kind, lines, len(text), maxLines, maxBytes)
+					const format = "%s: %d lines and %d bytes, want at most %d and %d"
+					t.Errorf(format, kind, lines, len(text), maxLines, maxBytes)
 				}
 			}
 		})
