@@ -2,7 +2,6 @@ package events
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -143,7 +142,7 @@ func (c *Changes) listRecords(known []view.Finding, status *diagnosis.Facts, now
 				causes = append(causes, nameCause(problem.Finding, known, status))
 			}
 		}
-		for _, cause := range foldAddresses(causes) {
+		for _, cause := range foldAddresses(causes, status) {
 			outages = append(outages, c.newOutage(cause, status, now).AsOutage(kind))
 		}
 	}
@@ -236,7 +235,7 @@ const maxFirstInquiryDelay = 7 * time.Second
 
 // listFaults returns the records of the findings that belong into the history.
 func listFaults(found []view.Finding, status *diagnosis.Facts, now time.Time) (faults []view.Fault) {
-	for _, f := range foldAddresses(found) {
+	for _, f := range foldAddresses(found, status) {
 		if f.Topic != "" && !isJoining(status, f.Member) {
 			faults = append(faults, view.NewFault(f, status.Self, now))
 		}
@@ -244,31 +243,32 @@ func listFaults(found []view.Finding, status *diagnosis.Facts, now time.Time) (f
 	return faults
 }
 
-// foldAddresses returns the findings with one for all addresses that have the same fault. Otherwise a fault of many
-// addresses would push all others out of the record.
-func foldAddresses(found []view.Finding) (folded []view.Finding) {
+// foldAddresses returns the findings with one for all addresses of a large site that have the same fault. Otherwise that
+// fault would push all others out of the record. Unlike view.GroupByFate, it compares no texts, because it runs in each
+// step of the loop.
+func foldAddresses(found []view.Finding, status *diagnosis.Facts) (folded []view.Finding) {
+	if len(status.Addresses) <= view.MaxNamedAddresses {
+		return found
+	}
 	type kind struct {
 		code   view.Code
-		cause  view.Cause
 		member string
 		topic  view.Topic
 	}
-	places, others := map[kind]int{}, map[int]int{}
+	places, groups := map[kind]int{}, map[int][]netip.Addr{}
 	for _, f := range found {
-		key := kind{f.Code, f.Cause, f.Member, f.Topic}
-		if f.Code == view.Unheld { // Its Cause may have the address.
-			key.cause = ""
-		}
-		if i, isKnown := places[key]; isKnown && f.Address.IsValid() {
-			if f.Statement != folded[i].Statement {
-				others[i]++
-			}
+		if !f.Address.IsValid() {
+			folded = append(folded, f)
 			continue
 		}
-		places[key], folded = len(folded), append(folded, f)
+		key := kind{f.Code, f.Member, f.Topic}
+		if _, isKnown := places[key]; !isKnown {
+			places[key], folded = len(folded), append(folded, f)
+		}
+		groups[places[key]] = append(groups[places[key]], f.Address)
 	}
-	for i, count := range others {
-		folded[i].Statement += fmt.Sprintf(", and the same goes for %d more of the addresses", count)
+	for i, addresses := range groups {
+		folded[i].Statement = view.AddressGroup{IPs: addresses}.Mention(folded[i].Statement)
 	}
 	return folded
 }

@@ -34,7 +34,7 @@ func (s *Facts) MovesWithCauses() []view.Transition {
 // returns nil if no address has moved yet.
 func (s *Facts) findLastCause() *fsm.Transition {
 	last := s.LastMove()
-	if last == nil || len(s.Addresses) <= view.MaxSeparateMoves {
+	if last == nil || len(s.Addresses) <= view.MaxNamedAddresses {
 		return last
 	}
 	for i := len(s.History) - 1; i >= 0 && s.History[i].From == last.From && s.History[i].To == last.To; i-- {

@@ -34,13 +34,13 @@ func (s Diagnosis) ListOutageProblems() []OutageProblem {
 	var problems []OutageProblem
 	for _, cause := range clients.listBadCauses() {
 		if cause.Code != OwnView { // A mail needs other words for that doubt.
-			problems = append(problems, s.newOutageProblem(*cause.Finding, cause.Outcome.isOutage()))
+			problems = append(problems, s.newOutageProblem(*cause.Finding, cause.ip, cause.Outcome.isOutage()))
 		}
 	}
 	addDoubt := func(code Code, fact string) {
 		const advice = "try the site. If it is down, see what another member knows: %s"
 		f := NewFinding(code, fact).Advise(advice, remedy.Command("sudo buoy status"))
-		problems = append(problems, s.newOutageProblem(f, false))
+		problems = append(problems, s.newOutageProblem(f, nil, false))
 	}
 	switch {
 	case s.isOwnView():

@@ -31,8 +31,9 @@ func (c OutageCause) Includes(other OutageCause) bool {
 	return c.Address == other.Address || !c.Address.IsValid()
 }
 
-// newOutageProblem returns the problem for the finding f. isCertain says that clients are known to fail because of it.
-func (s Status) newOutageProblem(f Finding, isCertain bool) OutageProblem {
+// newOutageProblem returns the problem for the finding f. ip is the address that f is about, or else nil. isCertain
+// says that clients are known to fail because of f.
+func (s Status) newOutageProblem(f Finding, ip *Address, isCertain bool) OutageProblem {
 	cause := OutageCause{Code: f.Code, Cause: f.Cause, Address: f.Address}
 	if f.Code == NoLeader || f.Code == NoNetwork { // The members notice the same fault in different ways.
 		cause = OutageCause{Code: NoLeader}
@@ -43,32 +44,34 @@ func (s Status) newOutageProblem(f Finding, isCertain bool) OutageProblem {
 	if len(s.Addresses) == 1 {
 		cause.Address = s.Addresses[0].IP
 	}
-	cause.IsCertain, cause.MayStand = isCertain, !isCertain && s.mayDoubtStand(f)
+	cause.IsCertain, cause.MayStand = isCertain, !isCertain && s.mayDoubtStand(f, ip)
 	return OutageProblem{cause, f}
 }
 
 // dropRedundantDoubts removes each doubt about clients that are known to fail because of another of the problems.
 func dropRedundantDoubts(problems []OutageProblem) []OutageProblem {
-	outages := slices.DeleteFunc(slices.Clone(problems), func(p OutageProblem) bool { return !p.IsCertain })
+	failsAt, failsOn := map[netip.Addr]bool{}, map[string]bool{}
+	for _, problem := range problems {
+		if problem.IsCertain {
+			failsAt[problem.Address], failsOn[problem.Finding.Member] = true, true
+		}
+	}
 	return slices.DeleteFunc(problems, func(doubt OutageProblem) bool {
-		return !doubt.IsCertain && slices.ContainsFunc(outages, func(certain OutageProblem) bool {
-			isHoldersCheck := doubt.Code == FailedCheck && doubt.Finding.Member == certain.Finding.Member
-			return certain.Includes(doubt.OutageCause) || isHoldersCheck
-		})
+		isHoldersCheck := doubt.Code == FailedCheck && failsOn[doubt.Finding.Member]
+		return !doubt.IsCertain && (failsAt[doubt.Address] || failsAt[netip.Addr{}] || isHoldersCheck)
 	})
 }
 
-// mayDoubtStand reports whether the doubt f is about a machine that is known to have the address and to run.
-func (s Status) mayDoubtStand(f Finding) bool {
+// mayDoubtStand reports whether the doubt f is about a machine that is known to have the address and to run. ip is that
+// address, or nil.
+func (s Status) mayDoubtStand(f Finding, ip *Address) bool {
 	switch member, _ := s.Member(f.Member); f.Code {
 	case Certificate, FailedCheck, Duplicate:
 		return true
 	case HolderDown, NoServer:
-		isThere := func(ip Address) bool { return ip.Moving == nil && !ip.IsOnlyLastSeen() }
-		return member.State != StateUnreachable && s.HasAddress(f.Address, isThere)
+		return member.State != StateUnreachable && ip != nil && ip.Moving == nil && !ip.IsOnlyLastSeen()
 	case Unheld:
-		isAtStranger := func(ip Address) bool { return ip.Instance != "" && ip.Holder == "" }
-		return f.Cause != CauseFormerMember && s.HasAddress(f.Address, isAtStranger)
+		return f.Cause != CauseFormerMember && ip != nil && ip.Instance != "" && ip.Holder == ""
 	default:
 		return false
 	}

@@ -8,12 +8,8 @@ import (
 	"github.com/buoy-lb/buoy/fsm"
 )
 
-const (
-	// MaxSeparateMoves is how many addresses may move together and still be shown one by one.
-	MaxSeparateMoves = 3
-	// maxMovePause is how long after one address another may begin to move, and still belong to the same move.
-	maxMovePause = time.Minute
-)
+// maxMovePause is how long after one address another may begin to move, and still belong to the same move.
+const maxMovePause = time.Minute
 
 // Move is what people see as one move: that of one address, or of many that have moved together.
 type Move struct {
@@ -33,7 +29,7 @@ func GroupMoves(transitions []Transition) []Move {
 	var moves []Move
 	for i, t := range transitions {
 		switch group := groups[i]; {
-		case len(group.transitions) <= MaxSeparateMoves:
+		case len(group.transitions) <= MaxNamedAddresses:
 			moves = append(moves, newSingleMove(t))
 		case group.first == i:
 			moves = append(moves, group.summarize())
@@ -46,7 +42,7 @@ func GroupMoves(transitions []Transition) []Move {
 func KeepNewestMoves(transitions []Transition, count int) []Transition {
 	groups := findMoveGroups(transitions)
 	for i, group := range slices.Backward(groups) {
-		if len(group.transitions) <= MaxSeparateMoves || group.first == i {
+		if len(group.transitions) <= MaxNamedAddresses || group.first == i {
 			if count--; count == 0 {
 				return transitions[i:]
 			}
