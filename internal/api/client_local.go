@@ -45,6 +45,12 @@ func (l *Local) Status(ctx context.Context) (view.Status, error) {
 	return getJSON[view.Status](ctx, l.remote, "/status", quickTimeout)
 }
 
+// RecentStatus is Status for a caller that asks again and again. The result may be half a second old, and costs the
+// daemon and its leader less.
+func (l *Local) RecentStatus(ctx context.Context) (view.Status, error) {
+	return getJSON[view.Status](ctx, l.remote, "/status?"+recentParameter, quickTimeout)
+}
+
 // History returns the past moves of the floating IPs, oldest first.
 func (l *Local) History(ctx context.Context) ([]view.Transition, error) {
 	return getJSON[[]view.Transition](ctx, l.remote, "/history", quickTimeout)

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"fmt"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -154,12 +156,23 @@ func (m *Metrics) RegisterVerdict(areClientsServed func() bool) {
 
 // Handler serves GET /metrics, with the node's own view from v. It may be called once.
 func (m *Metrics) Handler(v Viewer) http.Handler {
-	m.registerer.MustRegister(collector(func(s metricWriter) { s.writeView(v.View()) }))
+	own := share(v).own
+	var gathering sync.Mutex // held while the collector may read shown
+	var shown *snapshot
+	m.registerer.MustRegister(collector(func(s metricWriter) { s.writeView(shown.Diagnosis) }))
 	// An error in one metric must not hide the others.
 	serve := promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m.wasRead.Store(true)
-		serve.ServeHTTP(w, r)
+		current := own.getSnapshot(r.Context())
+		// Scrapers share an answer if they ask for the same format.
+		name := fmt.Sprint("metrics", r.Header.Values("Accept"), r.Header.Values("Accept-Encoding"), r.URL.RawQuery)
+		current.makeAnswer(name, func(w http.ResponseWriter) {
+			gathering.Lock()
+			defer gathering.Unlock()
+			shown = current
+			serve.ServeHTTP(w, r)
+		}).send(w)
 	})
 }
 

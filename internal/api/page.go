@@ -59,26 +59,32 @@ func formatPolicyHash(source string) string {
 
 // servePage serves GET /, the status page. An open page names the state that it shows in If-None-Match, and gets only
 // the time while that state lasts.
-func (c *statusCache) servePage(w http.ResponseWriter, r *http.Request) {
-	if !c.viewer.Alive() { // The status would be that of the loop's last step.
+func (v *sharedViewer) servePage(w http.ResponseWriter, r *http.Request) {
+	if !v.Alive() { // The status would be that of the loop's last step.
 		w.Header().Set("Refresh", "5") // A tab that loads this answer has no script to recover with.
 		writeText(w, false, "", loopHangs)
 		return
 	}
-	current := c.currentSnapshot(r.Context())
-	h, tag := w.Header(), `W/"`+current.ID+`"` // The tag is weak, because the times on the page change without it.
+	current := v.recent.getSnapshot(r.Context())
+	h, tag := w.Header(), `W/"`+current.id()+`"` // The tag is weak, because the times on the page change without it.
 	h.Set("Cache-Control", "no-store")
 	h.Set("ETag", tag)
-	h.Set("Buoy-Time", current.FormatTime())
+	h.Set("Buoy-Time", formatClockWithZone(current.Time))
 	if r.Header.Get("If-None-Match") == tag {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}
+	current.makeAnswer("page", current.writePage).send(w)
+}
+
+// writePage renders the status page.
+func (s *snapshot) writePage(w http.ResponseWriter) {
 	var body bytes.Buffer
-	if err := pageTemplate.Execute(&body, newPage(current)); err != nil {
+	if err := pageTemplate.Execute(&body, newPage(s)); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
+	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Security-Policy", pagePolicy)
 	h.Set("X-Content-Type-Options", "nosniff")

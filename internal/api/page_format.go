@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/buoy-lb/buoy/fsm"
 	"github.com/buoy-lb/buoy/internal/view"
@@ -12,18 +13,26 @@ import (
 
 // page is the data of page.html.
 type page struct {
-	snapshot
+	view.Diagnosis
+	// ID and history are those of the snapshot.
+	ID      string
+	history view.Timeline
 	// ShownHealth colours the page. addressHealths has the colour that each address gets because of its clients.
 	ShownHealth    view.Health
 	addressHealths map[netip.Addr]view.Health
+	marks          markIndex
 }
 
-func newPage(s snapshot) page {
+func newPage(s *snapshot) page {
 	clients := s.JudgeClients()
-	p := page{snapshot: s, ShownHealth: clients.Health(), addressHealths: map[netip.Addr]view.Health{}}
+	p := page{
+		Diagnosis: s.Diagnosis, ID: s.id(), history: s.timeline(),
+		ShownHealth: clients.Health(), addressHealths: map[netip.Addr]view.Health{},
+	}
 	for _, a := range clients.Addresses {
 		p.addressHealths[a.IP] = a.PageHealth()
 	}
+	p.marks = indexMarks(p.Status, p.addressHealths)
 	return p
 }
 
@@ -35,8 +44,11 @@ func (p page) Title() string {
 	return p.Headline()
 }
 
-// FormatTime returns the time of the status, with the name of the time zone that the whole page uses.
-func (s snapshot) FormatTime() string { return formatClock(s.Time) + s.Time.Local().Format(" MST") }
+// FormatTime returns the time of the status.
+func (p page) FormatTime() string { return formatClockWithZone(p.Time) }
+
+// formatClockWithZone returns at with the name of the time zone that the whole page uses.
+func formatClockWithZone(at time.Time) string { return formatClock(at) + at.Local().Format(" MST") }
 
 // formatIcon returns the tab's icon for health as a URL. An unknown health gets a grey icon.
 func formatIcon(health view.Health) template.URL {

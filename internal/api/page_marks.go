@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 
 	"github.com/buoy-lb/buoy/fsm/placement"
@@ -24,13 +25,40 @@ var abilityMarks = map[placement.Ability]mark{
 	placement.AbilityServes: {"ok", "serves"}, placement.AbilityBackup: {"warning", "backup servers only"}, placement.AbilityCannot: {"degraded", "cannot"},
 }
 
+// markIndex has what the marks need to know about all addresses and findings, so that no mark searches them.
+type markIndex struct {
+	addressesWithFinding map[netip.Addr]bool
+	// These are sets of members' names: those with a finding, with a failing address, and with one that is not healthy.
+	withFinding, withFailingAddress, withDoubtfulAddress map[string]bool
+}
+
+// indexMarks returns the markIndex of status. healths has the colour that each address gets because of its clients.
+func indexMarks(status view.Status, healths map[netip.Addr]view.Health) markIndex {
+	index := markIndex{
+		addressesWithFinding: map[netip.Addr]bool{},
+		withFinding:          map[string]bool{},
+		withFailingAddress:   map[string]bool{},
+		withDoubtfulAddress:  map[string]bool{},
+	}
+	for _, f := range status.Problems {
+		index.addressesWithFinding[f.Address] = true
+		index.withFinding[f.Member] = true
+	}
+	for _, ip := range status.Addresses {
+		if healths[ip.IP] == view.HealthDegraded {
+			index.withFailingAddress[ip.Holder] = true
+		}
+		if healths[ip.IP] != view.HealthOK {
+			index.withDoubtfulAddress[ip.Holder] = true
+		}
+	}
+	return index
+}
+
 // MemberMark returns the health of m. A holder is failing whenever its address is, even if all its checks pass.
 func (p page) MemberMark(m view.Member) mark {
-	holdsFailingAddress := slices.ContainsFunc(p.Addresses, func(ip view.Address) bool { return ip.Holder == m.ID && p.AddressMark(ip) == markFailing })
-	holdsDoubtfulAddress := slices.ContainsFunc(p.Addresses, func(ip view.Address) bool {
-		return ip.Holder == m.ID && p.addressHealths[ip.IP] != view.HealthOK
-	})
-	hasFinding := slices.ContainsFunc(p.Problems, func(f view.Finding) bool { return f.Member == m.ID })
+	holdsFailingAddress, holdsDoubtfulAddress := p.marks.withFailingAddress[m.ID], p.marks.withDoubtfulAddress[m.ID]
+	hasFinding := p.marks.withFinding[m.ID]
 	lacksBackend := p.Backends != nil &&
 		slices.ContainsFunc(p.Backends.InUse, func(b placement.BackendInUse) bool { return b.Balancers[m.ID] == placement.AbilityCannot })
 	switch {
@@ -55,7 +83,7 @@ func (p page) AddressMark(ip view.Address) mark {
 		return markFailing
 	case health == view.HealthWarning:
 		return markWarning
-	case ip.State != view.AddressClaimed, slices.ContainsFunc(p.Problems, func(f view.Finding) bool { return f.Address == ip.IP }):
+	case ip.State != view.AddressClaimed, p.marks.addressesWithFinding[ip.IP]:
 		return markWarning
 	}
 	return markHealthy

@@ -36,7 +36,7 @@ func (a machineAdviser) AddFirewall(own *diagnosis.Facts) {
 
 // listClientPorts returns the ports that clients use, or nil on a witness.
 func listClientPorts(node *cluster.Node) []uint16 {
-	if node.Status().Node.Role == fsm.RoleWitness {
+	if node.LastStatus().Node.Role == fsm.RoleWitness {
 		return nil
 	}
 	ports, _ := node.Ports()
