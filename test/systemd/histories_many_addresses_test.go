@@ -170,14 +170,8 @@ func (s *largeScene) wantNoLapse(holder *machine, duration time.Duration) {
 // logCost rests for duration, and logs how much of a core the daemon of holder has taken.
 func (s *largeScene) logCost(holder *machine, duration time.Duration, when string) {
 	s.t.Helper()
-	readUsage := func() time.Duration {
-		usage, err := time.ParseDuration(strings.TrimSpace(holder.run("systemctl show buoy -P CPUUsageNSec")) + "ns")
-		holder.must(err)
-		return usage
-	}
-	before := readUsage()
-	time.Sleep(duration)
-	s.t.Logf("at rest, the holder takes %.1f %% of a core %s", 100*float64(readUsage()-before)/float64(duration), when)
+	share := holder.measureShare(func() { time.Sleep(duration) })
+	s.t.Logf("at rest, the holder takes %.1f %% of a core %s", share, when)
 }
 
 func TestHistoryManyAddresses(t *testing.T) {

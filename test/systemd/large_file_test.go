@@ -60,14 +60,6 @@ func (s *largeFileSite) readMemory(field string) int {
 	return size * 1024 / 1_000_000
 }
 
-// readDaemonTime returns the processor time of lb1's daemon.
-func (s *largeFileSite) readDaemonTime() time.Duration {
-	s.t.Helper()
-	used, err := time.ParseDuration(strings.TrimSpace(s.lb1.run("systemctl show -P CPUUsageNSec buoy")) + "ns")
-	s.lb1.must(err)
-	return used
-}
-
 // writeFile replaces lb1's haproxy.cfg. It does not reload HAProxy, which could not load every shape.
 func (s *largeFileSite) writeFile(text string) {
 	s.t.Helper()
@@ -155,13 +147,13 @@ func TestFiguresOfLargeFile(t *testing.T) {
 	requireMeasuring(t)
 	s := installLargeFileSite(t)
 	measureRest := func(what string) {
-		before, most := s.readDaemonTime(), 0
+		before, most := s.lb1.readDaemonTime(), 0
 		const seconds = 60
 		for range seconds {
 			time.Sleep(time.Second)
 			most = max(most, s.readMemory("VmRSS"))
 		}
-		percent := 100 * (s.readDaemonTime() - before).Seconds() / seconds
+		percent := 100 * (s.lb1.readDaemonTime() - before).Seconds() / seconds
 		t.Logf("%s: at rest %.2f %% of a core, and at most %d MB; the peak is %d MB",
 			what, percent, most, s.readMemory("VmHWM"))
 		if percent >= maxPercentAtRest || most > s.smallMemory+maxMemoryAtRest {
@@ -171,10 +163,10 @@ func TestFiguresOfLargeFile(t *testing.T) {
 	measureRest("a small file")
 	for _, shape := range testutil.ConfigShapes[:2] {
 		s.writeFile(s.smallFile + shape.Generate(largeFileSize))
-		before := s.readDaemonTime()
+		before := s.lb1.readDaemonTime()
 		s.lb1.run("systemctl reload haproxy")
 		time.Sleep(30 * time.Second)
-		t.Logf("%s: the daemon uses %v in the 30 s after a reload", shape.Name, s.readDaemonTime()-before)
+		t.Logf("%s: the daemon uses %v in the 30 s after a reload", shape.Name, s.lb1.readDaemonTime()-before)
 		measureRest(shape.Name)
 		s.measureDoctor(shape.Name)
 	}

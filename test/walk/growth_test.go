@@ -10,6 +10,13 @@ import (
 	"github.com/buoy-lb/buoy/test/testutil"
 )
 
+const (
+	// growthFactor is how many times the addresses of the small site the large site has.
+	growthFactor = 4
+	// The steps depend on Go's scheduler. Work that grows with the square of the addresses takes 16 times as much.
+	maxGrowth = 1.5 * growthFactor
+)
+
 // work is what the members of a site have done.
 type work struct {
 	allocations, bytes float64
@@ -20,24 +27,15 @@ type work struct {
 func TestWorkGrowsWithTheAddresses(t *testing.T) {
 	testutil.Slow(t)
 	testutil.SlowWithRace(t)
-	const (
-		factor = 4
-		// The steps depend on Go's scheduler. Work that grows with the square of the addresses takes 16 times as much.
-		maxGrowth = 1.5 * factor
-	)
 	for name, event := range map[string]func(*site){
 		"HAProxy dies":        func(s *site) { s.lb(1).setFaults(haproxyDies) },
 		"the machine is lost": func(s *site) { s.lb(1).powerOff() },
 		"a drain":             func(s *site) { s.mustRequest(fsm.RequestDrain, s.lb(1)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			small := measureMove(t, limits.MaxFloatingIPs/factor, event)
+			small := measureMove(t, limits.MaxFloatingIPs/growthFactor, event)
 			large := measureMove(t, limits.MaxFloatingIPs, event)
-			t.Logf("%+v, and with %d times the addresses %+v", small, factor, large)
-			if large.allocations > maxGrowth*small.allocations || large.bytes > maxGrowth*small.bytes {
-				t.Errorf("%.1f times the allocations, and %.1f times the bytes; want at most %.1f times",
-					large.allocations/small.allocations, large.bytes/small.bytes, maxGrowth)
-			}
+			wantGrowth(t, "the move", small, large, maxGrowth)
 		})
 	}
 }
@@ -47,15 +45,33 @@ func measureMove(t *testing.T, addresses int, event func(*site)) (done work) {
 	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // as in the daemon
 	withSite(t, twoAndWitness.withAddresses(addresses), func(s *site) {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		event(s)
-		s.advance(4 * time.Second)
-		runtime.ReadMemStats(&after)
-		done.allocations, done.bytes = float64(after.Mallocs-before.Mallocs), float64(after.TotalAlloc-before.TotalAlloc)
+		done = measureWork(func() {
+			event(s)
+			s.advance(4 * time.Second)
+		})
 		if s.holder() != s.lb(2) || !s.allClientsServed() {
 			s.failf("the addresses have not all moved: %s", s.describe())
 		}
 	})
 	return done
+}
+
+// measureWork returns what the whole process allocates while do runs.
+func measureWork(do func()) work {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	do()
+	runtime.ReadMemStats(&after)
+	return work{float64(after.Mallocs - before.Mallocs), float64(after.TotalAlloc - before.TotalAlloc)}
+}
+
+// wantGrowth fails if large is more than limit times small.
+func wantGrowth(t *testing.T, what string, small, large work, limit float64) {
+	t.Helper()
+	allocations, bytes := large.allocations/small.allocations, large.bytes/small.bytes
+	t.Logf("%s: %.1f times the allocations (%.0f), and %.1f times the bytes (%.0f)",
+		what, allocations, large.allocations, bytes, large.bytes)
+	if allocations > limit || bytes > limit {
+		t.Errorf("%s: want at most %.1f times", what, limit)
+	}
 }
