@@ -2,20 +2,32 @@ package cluster
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/buoy-lb/buoy/fsm/placement"
 	"github.com/buoy-lb/buoy/internal/diagnosis"
+	"github.com/buoy-lb/buoy/internal/view"
+	"github.com/buoy-lb/buoy/internal/wakeup"
 )
 
-// statusTimeout is how long Status waits for the loop. After that it returns the status of the last step.
-const statusTimeout = 250 * time.Millisecond
+const (
+	// statusTimeout is how long Status waits for the loop. After that it returns the status of the last step.
+	statusTimeout = 250 * time.Millisecond
+	// Without news, the status of a step serves readers for stepReuseTime for each whole addressesPerReuse addresses.
+	// A step takes time for each address, so readers add the same small share to the loop's work at any size.
+	stepReuseTime     = 60 * time.Millisecond
+	addressesPerReuse = 32
+)
 
 // snapshot is the result of one step of the loop. Nobody changes it.
 type snapshot struct {
 	status   *diagnosis.Facts
 	decision placement.Decision
+	// reading and warnings are the inputs of the step that can change without waking the loop.
+	reading  reading
+	warnings []view.Finding
 }
 
 // publishStatus stores the status of this step, and reports what has changed to the log and to Config.Notify. lead is
@@ -30,10 +42,11 @@ func (l *loop) publishStatus(current reading, decision placement.Decision, lead 
 	}
 	builder.lastLeaderContact = l.lastLeader.contactAt
 	l.portGaps, builder.findings = trackPortGaps(l.portGaps, decision, current.now)
-	builder.findings = append(l.unfinishedElectionFindings(current.now), builder.findings...)
+	warnings := l.collectWarnings()
+	builder.findings = slices.Concat(l.unfinishedElectionFindings(current.now), builder.findings, warnings)
 	status := builder.build()
 	l.noteRedHolders(status, current.now)
-	l.published.Store(&snapshot{status: status, decision: decision})
+	l.published.Store(&snapshot{status: status, decision: decision, reading: current, warnings: warnings})
 	if !current.replayed {
 		status = status.Clone()
 		status.History = nil // These moves are no news.
@@ -41,12 +54,49 @@ func (l *loop) publishStatus(current reading, decision placement.Decision, lead 
 	l.changes.Update(status, lead != nil, l.stopping) // a node that stops has nothing more to notify of
 }
 
-// Status returns the cluster as this node sees it. While the loop runs, the status comes from a step that began after
-// the call, so it shows what the caller has just changed. It may be called at any time, but not on the loop.
+// collectWarnings returns the warnings that this node has about itself, and has got from the other members.
+func (n *Node) collectWarnings() []view.Finding {
+	return slices.Concat(n.Members.Warnings.Current(), n.ownWarnings())
+}
+
+// answerFromLastStep answers the waiting calls of Status if a new step would show them nothing but a later time. It
+// reports whether they need that step.
+func (l *loop) answerFromLastStep() (needsStep bool) {
+	// The calls are taken first, so that none is newer than the comparison.
+	if l.statusRequests.take() && !l.isLastStepCurrent() {
+		return true
+	}
+	l.statusRequests.answerTaken()
+	return false
+}
+
+// isLastStepCurrent reports whether the last step is recent, and nothing has happened since.
+func (l *loop) isLastStepCurrent() bool {
+	last := l.published.Load()
+	reuseTime := time.Duration(len(last.decision.Addresses)/addressesPerReuse) * stepReuseTime
+	hasNews := len(l.wake)+len(l.calls)+len(l.raftObservations) > 0
+	if hasNews || time.Since(last.reading.now) >= reuseTime {
+		return false
+	}
+	before, now := last.reading, l.readRaft()
+	hasSameLeader := now.role == before.role && now.term == before.term && now.leaderID == before.leaderID
+	hasSameLog := now.commitIndex == before.commitIndex && slices.Equal(now.servers, before.servers)
+	// These two end by time alone, and with them the state MASTER.
+	hasSameContact := now.hasRecentLeader() == before.hasRecentLeader()
+	hasLostLease := l.lead != nil && !l.hasMajority(now, l.lead.term, l.lead.since)
+	return hasSameLeader && hasSameLog && hasSameContact && !hasLostLease &&
+		slices.EqualFunc(l.collectWarnings(), last.warnings, hasSameText)
+}
+
+func hasSameText(first, second view.Finding) bool { return first.Text == second.Text }
+
+// Status returns the cluster as this node sees it. While the loop runs, the status shows what the caller has just
+// changed: it comes from a step that began after the call or, at a large site, from a recent step after which nothing
+// has happened. It may be called at any time, but not on the loop.
 func (n *Node) Status() *diagnosis.Facts {
 	if n.running.Load() {
 		answered := n.statusRequests.add()
-		n.wakeUp()
+		wakeup.Send(n.statusWanted)
 		select {
 		case <-answered:
 		case <-n.stopped:
@@ -65,13 +115,15 @@ func (n *Node) Status() *diagnosis.Facts {
 // LastStatus is a cheap Status for frequent looks. It comes from the loop's last step, and has no Backends.
 func (n *Node) LastStatus() *diagnosis.Facts { return n.published.Load().status.Clone() }
 
-// statusRequests are the calls of Status that wait for the next step. One step answers them all.
+// statusRequests are the calls of Status that wait for the loop. One step answers them all.
 type statusRequests struct {
 	mu       sync.Mutex
 	answered chan struct{} // nil while no call waits
+
+	taken []chan struct{} // belongs to the loop
 }
 
-// add returns a channel that is closed when the next step has ended.
+// add returns a channel that is closed when the published status is current.
 func (r *statusRequests) add() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -81,15 +133,21 @@ func (r *statusRequests) add() <-chan struct{} {
 	return r.answered
 }
 
-// take removes the waiting calls, and returns the function that answers them.
-func (r *statusRequests) take() (answer func()) {
+// take sets the waiting calls aside for answerTaken, and reports whether that has any to answer.
+func (r *statusRequests) take() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	answered := r.answered
-	r.answered = nil
-	return func() {
-		if answered != nil {
-			close(answered)
-		}
+	if r.answered != nil {
+		r.taken = append(r.taken, r.answered)
+		r.answered = nil
 	}
+	return len(r.taken) > 0
+}
+
+// answerTaken ends the wait of the calls that were taken.
+func (r *statusRequests) answerTaken() {
+	for _, answered := range r.taken {
+		close(answered)
+	}
+	r.taken = nil
 }

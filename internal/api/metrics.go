@@ -156,7 +156,7 @@ func (m *Metrics) RegisterVerdict(areClientsServed func() bool) {
 
 // Handler serves GET /metrics, with the node's own view from v. It may be called once.
 func (m *Metrics) Handler(v Viewer) http.Handler {
-	own := share(v).own
+	shared := share(v)
 	var gathering sync.Mutex // held while the collector may read shown
 	var shown *snapshot
 	m.registerer.MustRegister(collector(func(s metricWriter) { s.writeView(shown.Diagnosis) }))
@@ -164,7 +164,7 @@ func (m *Metrics) Handler(v Viewer) http.Handler {
 	serve := promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m.wasRead.Store(true)
-		current := own.getSnapshot(r.Context())
+		current := shared.chooseMetricsSource().getSnapshot(r.Context())
 		// Scrapers share an answer if they ask for the same format.
 		name := fmt.Sprint("metrics", r.Header.Values("Accept"), r.Header.Values("Accept-Encoding"), r.URL.RawQuery)
 		current.makeAnswer(name, func(w http.ResponseWriter) {

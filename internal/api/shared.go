@@ -18,7 +18,7 @@ const (
 	// refreshInterval is how long a snapshot serves the readers that need not see the latest change.
 	refreshInterval = 500 * time.Millisecond
 	// Two queries of one source begin at least minQueryInterval apart, plus queryIntervalPerAddress for each address.
-	// Each query costs a step of the loop, whose time grows with the addresses.
+	// A query and its answers take time for each address, and may cost a step of the loop.
 	minQueryInterval        = 10 * time.Millisecond
 	queryIntervalPerAddress = 250 * time.Microsecond
 	// manyAddresses is the number of addresses from which the work for readers takes milliseconds.
@@ -28,11 +28,14 @@ const (
 // sharedViewer is a Viewer with the snapshots that all its readers share.
 type sharedViewer struct {
 	Viewer
+	size *siteSize
 	// own has the node's own view, and current the leader's. Their snapshots are taken after the request has come, so
-	// they show what a command has just changed.
+	// they show what a command has just changed, on whichever member.
 	own, current *source
 	// recent has the leader's view too, for readers that ask again and again.
 	recent *source
+	// recentOwn has the node's own view, for the metrics of a large site.
+	recentOwn *source
 }
 
 // Share returns a Viewer whose handlers share their snapshots and answers. Otherwise each handler has its own.
@@ -45,23 +48,36 @@ func share(viewer Viewer) *sharedViewer {
 	size := new(siteSize)
 	ownView := func(context.Context) view.Diagnosis { return viewer.View() }
 	return &sharedViewer{
-		Viewer:  viewer,
-		own:     &source{viewer: viewer, size: size, ask: ownView},
-		current: &source{viewer: viewer, size: size, ask: viewer.Status},
-		recent:  &source{viewer: viewer, size: size, ask: viewer.Status, lifetime: refreshInterval},
+		Viewer:    viewer,
+		size:      size,
+		own:       &source{viewer: viewer, size: size, ask: ownView},
+		current:   &source{viewer: viewer, size: size, ask: viewer.Status},
+		recent:    &source{viewer: viewer, size: size, ask: viewer.Status, lifetime: refreshInterval},
+		recentOwn: &source{viewer: viewer, size: size, ask: ownView, lifetime: refreshInterval},
 	}
 }
 
-// expireAfter returns a handler that runs a command, and then drops the recent snapshot, which may not show its effect.
+// chooseMetricsSource returns the source for a scrape. Only at a large site do the metrics cost enough to be kept.
+func (v *sharedViewer) chooseMetricsSource() *source {
+	if v.size.isLarge() {
+		return v.recentOwn
+	}
+	return v.own
+}
+
+// expireAfter returns a handler that runs a command, and then drops the recent snapshots, which may lack its effect.
 func (v *sharedViewer) expireAfter(command http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		defer v.recent.expire() // The server sends a short answer only when the handler has returned.
-		command(w, r)
+		command(w, r) // The server sends a short answer only when the handler has returned.
+		v.recent.expire()
+		v.recentOwn.expire()
 	}
 }
 
 // siteSize has the number of addresses in the last snapshot.
 type siteSize struct{ addresses atomic.Int64 }
+
+func (s *siteSize) isLarge() bool { return s.addresses.Load() >= manyAddresses }
 
 // queryInterval returns the least time between the beginnings of two queries.
 func (s *siteSize) queryInterval() time.Duration {
@@ -71,7 +87,7 @@ func (s *siteSize) queryInterval() time.Duration {
 // borrowProcessor keeps long work for readers off the processor of the loop and the renewals, until giveBack is called.
 // At a small site it does nothing, because each change of the processors stops all goroutines for a moment.
 func (s *siteSize) borrowProcessor() (giveBack func()) {
-	if s.addresses.Load() < manyAddresses {
+	if !s.isLarge() {
 		return func() {}
 	}
 	return processors.Borrow()
