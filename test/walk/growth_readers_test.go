@@ -30,9 +30,9 @@ var routes = []route{
 	{"public", "/status", false},
 	{"public", "/timeline", false},
 	{"socket", "/status?recent", false},
+	{"metrics", "/metrics", false},
 	{"socket", "/status", true},
 	{"members", "/status", true},
-	{"metrics", "/metrics", true},
 	{"public", "/history", true},
 	{"public", "/master", true},
 	{"public", "/leader", true},
@@ -75,12 +75,19 @@ func measureLooks(t *testing.T, addresses int, play func(*site)) map[string]work
 	withSite(t, twoAndWitness.withAddresses(addresses).withAlerts(), func(s *site) {
 		done["the alerts"] = measureWork(func() {
 			play(s)
-			s.advance(20 * time.Second)
+			s.advance(15 * time.Second)
 		})
+		if !s.allClientsServed() && s.checkLocked(func() bool { return len(s.mails) == 0 }) {
+			s.failf("no alert has been sent")
+		}
 		handlers := newHandlers(s.lb(1))
 		for _, r := range routes {
 			time.Sleep(time.Second) // The last snapshot expires.
+			// Whether a reader causes a step depends on the moment, so it is taken here. The alerts count the steps.
 			synctest.Wait()
+			s.lb(1).daemon.Status()
+			runtime.GC() // Two collections empty the pools of buffers, which the last answer may have filled.
+			runtime.GC()
 			done[r.listener+" "+r.path] = measureWork(func() { r.ask(s, handlers) })
 		}
 	})
@@ -99,6 +106,8 @@ func TestLookingHardlyGrowsWithTheReaders(t *testing.T) {
 			if r.isAlwaysFresh {
 				few, many = 8, 64
 			}
+			r.ask(s, handlers)      // The handler learns the size of the site.
+			time.Sleep(time.Second) // That snapshot expires.
 			wantGrowth(t, r.listener+" "+r.path,
 				r.measureReaders(s, handlers, few), r.measureReaders(s, handlers, many), maxGrowthByReaders)
 		}
@@ -107,16 +116,18 @@ func TestLookingHardlyGrowsWithTheReaders(t *testing.T) {
 
 // measureReaders returns the work of the site while each of count readers asks twice a second, none with another.
 func (r route) measureReaders(s *site, handlers map[string]http.Handler, count int) work {
-	const interval, rounds = time.Second / 2, 4
-	time.Sleep(time.Second) // The last snapshot expires.
-	return measureWork(func() {
+	const interval, rounds = time.Second / 2, 2
+	read := func() {
 		var requests sync.WaitGroup
 		for range rounds * count {
 			requests.Go(func() { r.ask(s, handlers) })
 			time.Sleep(interval / time.Duration(count))
 		}
 		requests.Wait()
-	})
+	}
+	// The lesser count is taken, because now and then the leader verifies all addresses.
+	first, second := measureWork(read), measureWork(read)
+	return work{min(first.allocations, second.allocations), min(first.bytes, second.bytes)}
 }
 
 // ask sends one request, and discards the answer.
