@@ -13,5 +13,7 @@
 //
 // Metrics has a handler for Prometheus, which shares the listener of PublicHandler.
 //
+// Readers share snapshots of the node's state, and the answers made of them. DESIGN.md says how old those may be.
+//
 // All handlers return the same JSON, view.Status. The package makes no decisions about the cluster.
 package api
