@@ -107,6 +107,8 @@ type source struct {
 	closesAt time.Time
 	// lastBeganAt is when the last query has begun.
 	lastBeganAt time.Time
+
+	last atomic.Pointer[snapshot] // of a large site
 }
 
 // query is one request to the node. result is set when done is closed.
@@ -151,6 +153,10 @@ func (s *source) runQuery(ctx context.Context, q *query, beginsAt time.Time) {
 	status := s.ask(ctx)
 	s.size.addresses.Store(int64(len(status.Addresses)))
 	q.result = newSnapshot(ctx, s.viewer, s.size, status)
+	if s.size.isLarge() { // Such a node often answers several queries from one step of its loop.
+		q.result.adoptStatusAnswer(s.last.Load())
+		s.last.Store(q.result)
+	}
 }
 
 // startLifetime notes that q has ended.

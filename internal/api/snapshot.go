@@ -9,12 +9,16 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"strconv"
 	"sync"
 
 	"github.com/buoy-lb/buoy/internal/view"
 )
+
+// statusAnswer is the name of the answer that has the JSON of the status.
+const statusAnswer = "status"
 
 // snapshot is the state of the cluster at one time, and the answers that have been made of it. Readers share it, so
 // they must not change it.
@@ -73,6 +77,17 @@ func (s *snapshot) makeAnswer(name string, write func(http.ResponseWriter)) *ans
 	return s.answers[name]
 }
 
+// adoptStatusAnswer takes over the JSON of earlier, which may be nil, if both have the same status. Comparing them
+// costs far less than encoding. No reader may have s yet.
+func (s *snapshot) adoptStatusAnswer(earlier *snapshot) {
+	if earlier == nil || !reflect.DeepEqual(earlier.Status, s.Status) {
+		return
+	}
+	earlier.mu.Lock()
+	defer earlier.mu.Unlock()
+	s.answers[statusAnswer] = earlier.answers[statusAnswer]
+}
+
 // sendJSON answers with the result of getValue, which is called and encoded once for each name.
 func (s *snapshot) sendJSON(w http.ResponseWriter, name string, getValue func() any) {
 	s.makeAnswer(name, func(w http.ResponseWriter) { writeJSON(w, http.StatusOK, getValue()) }).send(w)
@@ -80,7 +95,7 @@ func (s *snapshot) sendJSON(w http.ResponseWriter, name string, getValue func() 
 
 // sendStatus answers with the JSON of the status.
 func (s *snapshot) sendStatus(w http.ResponseWriter) {
-	s.sendJSON(w, "status", func() any { return s.Status })
+	s.sendJSON(w, statusAnswer, func() any { return s.Status })
 }
 
 // sendTimeline answers with the JSON of the timeline.

@@ -24,7 +24,10 @@ const (
 	readerCount     = 30
 	maxTabsPercent  = 10.0
 	maxTabsDuration = 200 * time.Millisecond
-	readingTime     = 15 * time.Second
+	readingTime     = 30 * time.Second // The leader verifies all addresses once in that time.
+	listeningTime   = 5 * time.Second
+	// settlingTime covers the early verifications after a move.
+	settlingTime = 45 * time.Second
 )
 
 // readerKind says what readers ask for, and how.
@@ -68,13 +71,14 @@ func TestFiguresOfReaders(t *testing.T) {
 
 // measureReaders logs the figures of each of the readerKinds.
 func (s *largeScene) measureReaders(t *testing.T) {
-	alone := s.lb1.measureShare(func() { time.Sleep(2 * readingTime) })
+	time.Sleep(settlingTime)
+	alone := s.lb1.measureShare(func() { time.Sleep(readingTime) })
 	t.Logf("without readers, the holder takes %.1f %% of a core", alone)
 	for _, kind := range readerKinds {
 		t.Run(kind.name, func(t *testing.T) {
 			var durations []time.Duration
 			s.watch(func() { // Listening costs the daemon time, so that is a round of its own.
-				s.runReaders(t, kind, readingTime/3)
+				s.runReaders(t, kind, listeningTime)
 			})
 			lapsed := len(s.removedAt)
 			added := s.lb1.measureShare(func() { durations = s.runReaders(t, kind, readingTime) }) - alone
