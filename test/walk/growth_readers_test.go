@@ -125,9 +125,13 @@ func (r route) measureReaders(s *site, handlers map[string]http.Handler, count i
 		}
 		requests.Wait()
 	}
-	// The lesser count is taken, because now and then the leader verifies all addresses.
-	first, second := measureWork(read), measureWork(read)
-	return work{min(first.allocations, second.allocations), min(first.bytes, second.bytes)}
+	// The least of several counts is taken, because now and then the leader verifies all addresses.
+	least := measureWork(read)
+	for range 3 {
+		next := measureWork(read)
+		least = work{min(least.allocations, next.allocations), min(least.bytes, next.bytes)}
+	}
+	return least
 }
 
 // ask sends one request, and discards the answer.
