@@ -24,8 +24,9 @@ type faultWatch struct {
 	// before, or clients were served in spite of those signs.
 	notBefore time.Time
 	// unheldSince is since when the address may have been on no machine, for the lack of a leader. It is zero once a
-	// leader is in charge.
-	unheldSince time.Time
+	// leader is in charge. followedTerm is the last term in which this node has followed another.
+	unheldSince  time.Time
+	followedTerm uint64
 }
 
 // recordFaults updates the record with what this node knows. A leader knows all members, and has the verdict. Any other
@@ -45,7 +46,7 @@ func (c *Changes) recordFaults(s *diagnosis.Facts, leads bool) {
 	}
 	c.recordSlowElection(s, leads, now)
 
-	current := r.selectFaults(func(f view.Fault) bool { return outlastsRecovery(f, s) })
+	current := slices.DeleteFunc(slices.Clone(r.faults), func(f view.Fault) bool { return !outlastsRecovery(f, s) })
 	isHearsay := func(f view.Finding) bool { return f.Member != s.Self || f.Code != view.FailedCheck }
 	var missing []string
 	switch {
@@ -57,9 +58,8 @@ func (c *Changes) recordFaults(s *diagnosis.Facts, leads bool) {
 		missing = r.inquired.NameVotersMissingForQuorum()
 	default:
 		current = append(current, listFaults(slices.DeleteFunc(slices.Clone(s.Findings), isHearsay), s, now)...)
-		if s.LeaderID == "" || s.Leads() { // An outage goes on until the next verdict, or until another member has it.
-			current = append(current, r.selectFaults(isLastingOutage)...)
-		} else if hasSignsOfOutage(s) && s.JudgeClients().Outcome.IsGood() { // This node may be the next leader.
+		// This node may be the next leader.
+		if s.LeaderID != "" && hasSignsOfOutage(s) && s.JudgeClients().Outcome.IsGood() {
 			c.faults.notBefore = now
 		}
 	}
@@ -67,16 +67,14 @@ func (c *Changes) recordFaults(s *diagnosis.Facts, leads bool) {
 	r.update(current, func(f view.Fault) bool {
 		m, isMember := s.Member(f.Member)
 		switch {
-		case f.Health == view.HealthDegraded && (leads || r.inquired != nil):
-			return true
 		case f.Code == view.NoLeader:
-			return isMember
+			return isMember || f.Member == "" || (leads && f.Health == view.HealthDegraded)
+		case f.Health == view.HealthDegraded:
+			return leads || r.inquired != nil
 		}
 		return m.ID == s.Self || (leads && m.State != view.StateUnreachable)
 	}, now)
 }
-
-func isLastingOutage(f view.Fault) bool { return f.Until == nil && f.Health == view.HealthDegraded }
 
 // recordStandstill records a gap if the daemon has been frozen since the last step, or has taken long to get to the
 // first, as while it waits for the network. The caller has the record's lock.
@@ -97,27 +95,34 @@ func (c *Changes) recordStandstill(self string, now time.Time) {
 	watch.lastStepAt = now
 }
 
-// recordSlowElection records the outage that an election on an own network has caused, if no inquiry has seen it. Only
-// the winner does that, because any other node may just have been cut off. The caller has the record's lock.
+// recordSlowElection records the outage that an election on an own network has caused, which may be over before the
+// first inquiry. The caller has the record's lock.
 func (c *Changes) recordSlowElection(s *diagnosis.Facts, leads bool, now time.Time) {
-	r, watch := c.Faults, &c.faults
-	switch {
-	case s.LeaderID == "" && s.MayLackAddress():
-		watch.unheldSince = cmp.Or(watch.unheldSince, now)
-		return
-	case s.Leads() && !leads:
+	watch := &c.faults
+	if s.LeaderID == "" || (s.Leads() && !leads) {
+		if s.LeaderID == "" && s.MayLackAddress() {
+			watch.unheldSince = cmp.Or(watch.unheldSince, now)
+		}
+		if c.Faults.inquired != nil && !watch.unheldSince.IsZero() { // The time until now has its own record.
+			watch.unheldSince, watch.followedTerm = now, 0
+		}
 		return
 	}
 	began := slices.MaxFunc([]time.Time{cmp.Or(watch.unheldSince, now), watch.notBefore}, time.Time.Compare)
-	watch.unheldSince = time.Time{}
-	if leads && now.Sub(began) >= time.Second && slices.ContainsFunc(s.Addresses, wasEverHeld) {
+	// A node that has not won may only have been cut off or restarted, unless it has followed the previous leader too.
+	// And it cannot tell whether another member has kept the address.
+	mayKeep := func(m view.Member) bool { return m.KeepsAddresses }
+	hasWatched := watch.followedTerm > 0 && watch.followedTerm < s.Raft.Term && !slices.ContainsFunc(s.Members, mayKeep)
+	if (leads || hasWatched) && now.Sub(began) >= time.Second && slices.ContainsFunc(s.Addresses, wasEverHeld) {
 		f := view.NewFinding(view.NoLeader, "no member could have the address until a leader was elected")
 		f.Topic = "" // No single member is at fault.
 		outage := view.NewFault(f, s.Self, began).AsOutage(view.OutageCause{})
 		outage.NoticedAt = new(now.UTC())
-		if !slices.ContainsFunc(r.faults, isLastingOutage) {
-			r.faults = append(r.faults, outage) // The update ends it.
-		}
+		c.Faults.add(outage) // The update ends it.
+	}
+	watch.unheldSince, watch.followedTerm = time.Time{}, s.Raft.Term
+	if leads {
+		watch.followedTerm = 0
 	}
 }
 

@@ -18,8 +18,9 @@ const (
 	inventedOutage mistake = "the history says for certain that clients were affected, but they were served"
 )
 
-// tolerateInHistory returns by how much the history may be wrong about an outage of this length.
-func tolerateInHistory(length time.Duration) time.Duration { return max(2*time.Second, length/10) }
+// tolerateInHistory returns by how much the history may be wrong about an outage of this length. With layer2, a leader
+// whose disk has stalled drops the address almost 3 s before any status shows that.
+func tolerateInHistory(length time.Duration) time.Duration { return max(3*time.Second, length/10) }
 
 // measureOverlap returns for how much of span the clients were not served in d.
 func (d downtime) measureOverlap(span view.Span) time.Duration {
