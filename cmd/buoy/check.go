@@ -10,6 +10,7 @@ import (
 	"github.com/buoy-lb/buoy/cmd/buoy/output"
 	"github.com/buoy-lb/buoy/internal/notify"
 	"github.com/buoy-lb/buoy/internal/program"
+	"github.com/buoy-lb/buoy/internal/view"
 )
 
 func newCheckCommand(g *globals) *cobra.Command {
@@ -72,8 +73,10 @@ func checkWatchedAddresses(cfg *config.Config) []error {
 	if !cfg.Outside || len(cfg.FloatingIPs) <= outside.MaxAddresses {
 		return nil
 	}
-	return []error{fmt.Errorf("floating_ips: outside watches only the first %d of these %d addresses, so buoy does not notice if clients cannot reach %v",
-		outside.MaxAddresses, len(cfg.FloatingIPs), cfg.FloatingIPs[outside.MaxAddresses:])}
+	const format = "floating_ips: outside watches only the first %d of these %d addresses, " +
+		"so buoy does not notice if clients cannot reach %s"
+	unwatched := view.FormatAddressList(cfg.FloatingIPs[outside.MaxAddresses:])
+	return []error{fmt.Errorf(format, outside.MaxAddresses, len(cfg.FloatingIPs), unwatched)}
 }
 
 // checkAlerts validates the alert URLs that are written in the configuration. It skips entries that name a file.

@@ -96,7 +96,7 @@ func printForPeople(out io.Writer, status view.Status, shown []doctor.Finding) {
 	count := map[string]int{}
 	for _, f := range shown {
 		count[string(f.State)]++
-		output.Finding(out, string(f.State), f.Check, f.Fact(), f.Remedy)
+		output.Finding(out, string(f.State), f.Check, f.Fact(), view.AbbreviateCommand(f.Remedy))
 		output.Details(out, f.Details)
 	}
 	output.FindingCount(out, count)

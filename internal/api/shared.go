@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,7 +48,7 @@ func share(viewer Viewer) *sharedViewer {
 	}
 	size := new(siteSize)
 	ownView := func(context.Context) view.Diagnosis { return viewer.View() }
-	return &sharedViewer{
+	shared := &sharedViewer{
 		Viewer:    viewer,
 		size:      size,
 		own:       &source{viewer: viewer, size: size, ask: ownView},
@@ -55,6 +56,9 @@ func share(viewer Viewer) *sharedViewer {
 		recent:    &source{viewer: viewer, size: size, ask: viewer.Status, lifetime: refreshInterval},
 		recentOwn: &source{viewer: viewer, size: size, ask: ownView, lifetime: refreshInterval},
 	}
+	// A command such as `buoy transfer` waits for its effect. What it has seen must not be missing from later answers.
+	shared.current.onChange = shared.expireRecent
+	return shared
 }
 
 // chooseMetricsSource returns the source for a scrape. Only at a large site do the metrics cost enough to be kept.
@@ -69,9 +73,13 @@ func (v *sharedViewer) chooseMetricsSource() *source {
 func (v *sharedViewer) expireAfter(command http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		command(w, r) // The server sends a short answer only when the handler has returned.
-		v.recent.expire()
-		v.recentOwn.expire()
+		v.expireRecent()
 	}
+}
+
+func (v *sharedViewer) expireRecent() {
+	v.recent.expire()
+	v.recentOwn.expire()
 }
 
 // siteSize has the number of addresses in the last snapshot.
@@ -100,6 +108,8 @@ type source struct {
 	ask    func(context.Context) view.Diagnosis
 	// lifetime is how long a snapshot serves readers that have come after its query has begun. It may be zero.
 	lifetime time.Duration
+	// onChange, unless nil, is called if a snapshot differs from the last in more than the time.
+	onChange func()
 
 	mu sync.Mutex
 	// open is the query that serves a reader who comes now, or nil. If closesAt is not zero, it does so until then.
@@ -108,7 +118,7 @@ type source struct {
 	// lastBeganAt is when the last query has begun.
 	lastBeganAt time.Time
 
-	last atomic.Pointer[snapshot] // of a large site
+	last atomic.Pointer[snapshot]
 }
 
 // query is one request to the node. result is set when done is closed.
@@ -153,10 +163,14 @@ func (s *source) runQuery(ctx context.Context, q *query, beginsAt time.Time) {
 	status := s.ask(ctx)
 	s.size.addresses.Store(int64(len(status.Addresses)))
 	q.result = newSnapshot(ctx, s.viewer, s.size, status)
+	last := s.last.Load()
 	if s.size.isLarge() { // Such a node often answers several queries from one step of its loop.
-		q.result.adoptStatusAnswer(s.last.Load())
-		s.last.Store(q.result)
+		q.result.adoptStatusAnswer(last)
 	}
+	if s.onChange != nil && (last == nil || !reflect.DeepEqual(last.ForComparison(), status.ForComparison())) {
+		s.onChange()
+	}
+	s.last.Store(q.result)
 }
 
 // startLifetime notes that q has ended.

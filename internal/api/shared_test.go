@@ -146,6 +146,17 @@ func TestRecentSnapshotEndsWithACommand(t *testing.T) {
 	})
 }
 
+func TestRecentSnapshotIsNotOlderThanWhatACommandHasSeen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		handlers := newListeners(&countingNode{addresses: 1})
+		readQueryNumber(t, handlers.public, "/status")
+		seen := readQueryNumber(t, handlers.socket, "/status") // as when `buoy transfer` waits for the move
+		if shown := readQueryNumber(t, handlers.public, "/status"); shown < seen {
+			t.Errorf("the command has seen the state %d, and the read-only port then shows %d", seen, shown)
+		}
+	})
+}
+
 func TestScrapersGetTheirOwnEncoding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		metrics := newListeners(&countingNode{addresses: 256}).metrics

@@ -135,23 +135,21 @@ func (s *Facts) adviseOnManualAddress() remedy.Advice {
 // formatAddCommand returns the shell command that adds ips to their interfaces. An IPv6 address is deprecated, like
 // that of a claim, so that the machine's own connections do not start from it.
 func formatAddCommand(ips []netip.Addr, interfaces map[netip.Addr]string) remedy.Command {
-	lists := map[string][]netip.Addr{} // by the options that follow the address
+	prefixes := map[string][]string{} // by the options that follow the address
 	for _, ip := range ips {
 		options := "dev " + interfaces[ip]
 		if ip.Is6() {
 			options += " preferred_lft 0"
 		}
-		lists[options] = append(lists[options], ip)
+		prefixes[options] = append(prefixes[options], netip.PrefixFrom(ip, ip.BitLen()).String())
 	}
 	var commands []string
-	for _, options := range slices.Sorted(maps.Keys(lists)) {
-		list := lists[options]
-		prefixes := view.FormatShellList(list, fmt.Sprint("/", list[0].BitLen()))
-		if len(list) == 1 {
-			commands = append(commands, fmt.Sprintf("sudo ip address add %s %s", prefixes, options))
+	for _, options := range slices.Sorted(maps.Keys(prefixes)) {
+		if list := prefixes[options]; len(list) == 1 {
+			commands = append(commands, fmt.Sprintf("sudo ip address add %s %s", list[0], options))
 		} else {
 			const loop = "for ip in %s; do sudo ip address add $ip %s; done"
-			commands = append(commands, fmt.Sprintf(loop, prefixes, options))
+			commands = append(commands, fmt.Sprintf(loop, strings.Join(list, " "), options))
 		}
 	}
 	return remedy.Command(strings.Join(commands, "; "))

@@ -109,6 +109,7 @@ func (s Survey) fetchViews(ctx context.Context) (own *diagnosis.Facts, leaders *
 		case err != nil: // The leader has not answered.
 		case theirs.Raft.Leader == "": // It no longer leads, and this node has not noticed yet.
 			own.ForgetLeader(theirs.Raft.LastContactMS)
+			s.Holders = nil // There is no time left to ask the cloud.
 			s.completeLeaderlessView(ctx, own)
 			return own, nil
 		case own.HasRecentContact(): // This node will hear from the next leader in a moment.

@@ -57,13 +57,12 @@ func (s Status) MergeFindings(group Group[Finding]) Finding {
 	if f.Member == "" {
 		f.ListStatement = nil // Its subjects would be addresses.
 	}
-	query := s.formatProblemQuery(f, group.AddressGroup)
 	f.Commands, f.ListRemedy = slices.Clone(f.Commands), slices.Clone(f.ListRemedy)
 	for i, command := range f.Commands {
 		if command == group.Items[1].Commands[i] {
 			continue // It is the same for all, even if it names one address.
 		}
-		single, loop := remedy.Command(command), group.RepeatCommand(command, query)
+		single, loop := remedy.Command(command), group.RepeatCommand(command)
 		f.Commands[i], f.Remedy = string(loop), strings.ReplaceAll(f.Remedy, single.String(), loop.String())
 		for j, part := range f.ListRemedy {
 			f.ListRemedy[j] = strings.ReplaceAll(part, single.String(), loop.String())
@@ -73,23 +72,4 @@ func (s Status) MergeFindings(group Group[Finding]) Finding {
 		f.Command = f.Commands[0]
 	}
 	return f.composeText()
-}
-
-// formatProblemQuery returns the filter for jq that selects the addresses of group, whose first finding is f. It
-// returns "" if the filter would select other addresses too.
-func (s Status) formatProblemQuery(f Finding, group AddressGroup) string {
-	selected := 0
-	for _, other := range s.Problems {
-		if other.Code == f.Code && other.Member == f.Member && other.Address.IsValid() {
-			selected++
-		}
-	}
-	if selected != len(group.IPs) {
-		return ""
-	}
-	condition := fmt.Sprintf(".code == %q", f.Code)
-	if f.Member != "" {
-		condition += fmt.Sprintf(" and .member == %q", f.Member)
-	}
-	return fmt.Sprintf(".problems[] | select(%s) | .address // empty", condition)
 }

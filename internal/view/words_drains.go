@@ -86,7 +86,7 @@ func (s Status) describeLoss(group Group[Address], member, rejoin string) string
 		const format = "%s, although %s. To keep the address on %s, first run: %s"
 		return fmt.Sprintf(format, resume, next.Loss, next.From, undo)
 	}
-	transfer := group.RepeatCommand(string(s.FormatTransferCommand(ip, next.From)), "")
+	transfer := group.RepeatCommand(string(s.FormatTransferCommand(ip, next.From)))
 	if !s.Spread && len(group.IPs) == len(s.Addresses) {
 		transfer = Status{}.FormatTransferCommand(ip, next.From) // Without --ip, it moves all addresses.
 	}

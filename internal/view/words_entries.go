@@ -96,8 +96,7 @@ func (s Status) formatUnpinCommand(ip Address, group AddressGroup) remedy.Comman
 	if !s.Spread && !slices.ContainsFunc(s.Addresses, belongsElsewhere) {
 		return Status{}.FormatTransferCommand(ip, target) // Without --ip, it moves all addresses.
 	}
-	query := fmt.Sprintf(".floating_ips[] | select(.holder == %q and .pinned.instead == %q) | .ip", ip.Holder, target)
-	return group.RepeatCommand(string(s.FormatTransferCommand(ip, target)), query)
+	return group.RepeatCommand(string(s.FormatTransferCommand(ip, target)))
 }
 
 // describeAlike returns what describe says about ip. At a site with groups, it mentions those of the others of which

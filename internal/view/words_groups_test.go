@@ -110,7 +110,7 @@ func TestRepeatedCommandRunsForEachAddress(t *testing.T) {
 		listAddresses("2001:db8::", 256, 1),
 		slices.Concat(listAddresses("192.0.2.1", 3, 7), listAddresses("2001:db8::ffee", 40, 2)),
 	} {
-		loop := view.AddressGroup{IPs: ips}.RepeatCommand("echo "+ips[0].String(), "")
+		loop := view.AddressGroup{IPs: ips}.RepeatCommand("echo " + ips[0].String())
 		printed, err := exec.CommandContext(t.Context(), "bash", "-c", string(loop)).Output()
 		if got := fmt.Sprint(strings.Fields(string(printed))); err != nil || got != fmt.Sprint(ips) {
 			t.Errorf("%s prints %s (%v), want %v", loop, got, err, ips)
@@ -118,15 +118,20 @@ func TestRepeatedCommandRunsForEachAddress(t *testing.T) {
 	}
 }
 
-func TestScatteredAddressesComeFromTheJSON(t *testing.T) {
-	s := newStatusWithFindings(listAddresses("192.0.2.1", 40, 300), func(_ int, ip netip.Addr) []view.Finding {
-		f := view.NewFinding(view.Duplicate, "twice").At(ip)
-		return []view.Finding{f.Advise("%s", remedy.Commandf("flush %s", ip))}
-	})
-	const want = `for ip in $(sudo buoy status --json | jq -r '.problems[] | select(.code == "duplicate") | ` +
-		`.address // empty'); do flush $ip; done`
-	if got := s.Notices()[0].Lines[1]; got != (view.Line{Text: want, IsCommand: true}) {
-		t.Error(got)
+func TestAbbreviatedCommandDoesTheSame(t *testing.T) {
+	var prefixes []string
+	for _, ip := range slices.Concat(listAddresses("192.0.2.250", 40, 1), listAddresses("2001:db8::1", 5, 1)) {
+		prefixes = append(prefixes, netip.PrefixFrom(ip, ip.BitLen()).String())
+	}
+	whole := fmt.Sprintf("for ip in %s; do echo add $ip at 12:30; done", strings.Join(prefixes, " "))
+	short := view.AbbreviateCommand(whole)
+	want, err := exec.CommandContext(t.Context(), "sh", "-c", whole).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := exec.CommandContext(t.Context(), "bash", "-c", short).Output()
+	if err != nil || string(got) != string(want) || len(short) > 120 {
+		t.Errorf("%s prints %s (%v), want %s", short, got, err, want)
 	}
 }
 

@@ -12,12 +12,8 @@ import (
 
 // This file has the short forms of a long list of addresses: ranges for people, and patterns for a shell.
 
-const (
-	// maxRanges is how many ranges and single addresses a sentence lists.
-	maxRanges = 6
-	// maxShellListLength is the length up to which a command has the addresses themselves.
-	maxShellListLength = 160
-)
+// maxRanges is how many ranges and single addresses a sentence lists.
+const maxRanges = 6
 
 // FormatRanges returns all of ips in ranges, such as "192.0.2.1 to 192.0.2.9 and 192.0.2.20". The result is false if
 // they are too scattered for that.
@@ -59,9 +55,9 @@ func splitIntoRuns(ips []netip.Addr) (runs [][]netip.Addr) {
 	return runs
 }
 
-// FormatShellList returns words that bash expands to ips, each with suffix, such as 192.0.2.{1..9}. A short list has
+// formatShellList returns words that bash expands to ips, each with suffix, such as 192.0.2.{1..9}. A short list has
 // the addresses themselves.
-func FormatShellList(ips []netip.Addr, suffix string) string {
+func formatShellList(ips []netip.Addr, suffix string) string {
 	if len(ips) <= MaxNamedAddresses {
 		return strings.Join(formatIPs(ips), suffix+" ") + suffix
 	}
@@ -115,9 +111,53 @@ func formatSequence(numbers []string) (word string, count int) {
 	return fmt.Sprintf("{%d..%s..%d}", first, numbers[count-1], step), count
 }
 
-// RepeatCommand returns command, which names the first address, as a loop over all addresses. query is a filter for
-// jq that selects them from the JSON of the status, or "" if there is none. It replaces a list that is too long.
-func (g AddressGroup) RepeatCommand(command, query string) remedy.Command {
+// AbbreviateCommand returns command for people, with patterns for bash in place of long lists of words that differ only
+// in an address. The JSON has the whole lists, which any shell can run.
+func AbbreviateCommand(command string) string {
+	parts := strings.Split(command, "; ")
+	for i, part := range parts {
+		var short []string
+		for words := strings.Split(part, " "); len(words) > 0; {
+			patterns, count := abbreviateWords(words)
+			short, words = append(short, patterns...), words[count:]
+		}
+		parts[i] = strings.Join(short, " ")
+	}
+	return strings.Join(parts, "; ")
+}
+
+// abbreviateWords returns what bash expands to the first count of the words.
+func abbreviateWords(words []string) (patterns []string, count int) {
+	prefix, _, suffix := cutAddress(words[0])
+	var ips []netip.Addr
+	for _, word := range words {
+		before, ip, after := cutAddress(word)
+		if !ip.IsValid() || before != prefix || after != suffix {
+			break
+		}
+		ips = append(ips, ip)
+	}
+	if len(ips) <= MaxNamedAddresses {
+		return words[:1], 1
+	}
+	for pattern := range strings.FieldsSeq(formatShellList(ips, suffix)) {
+		patterns = append(patterns, prefix+pattern)
+	}
+	return patterns, len(ips)
+}
+
+// cutAddress returns the first address in word, and the text around it. ip is zero if there is none.
+func cutAddress(word string) (before string, ip netip.Addr, after string) {
+	span := addressOrTime.FindStringIndex(word)
+	if span == nil {
+		return word, ip, ""
+	}
+	ip, _ = netip.ParseAddr(word[span[0]:span[1]]) // A time of day leaves the zero Addr.
+	return word[:span[0]], ip, word[span[1]:]
+}
+
+// RepeatCommand returns command, which names the first address, as a loop over all addresses.
+func (g AddressGroup) RepeatCommand(command string) remedy.Command {
 	spans := findAddress(command, g.IPs[0])
 	if len(g.IPs) == 1 || len(spans) == 0 {
 		return remedy.Command(command)
@@ -125,9 +165,5 @@ func (g AddressGroup) RepeatCommand(command, query string) remedy.Command {
 	for _, span := range slices.Backward(spans) {
 		command = command[:span[0]] + "$ip" + command[span[1]:]
 	}
-	list := FormatShellList(g.IPs, "")
-	if len(list) > maxShellListLength && query != "" {
-		list = fmt.Sprintf("$(sudo buoy status --json | jq -r '%s')", query)
-	}
-	return remedy.Commandf("for ip in %s; do %s; done", list, command)
+	return remedy.Commandf("for ip in %s; do %s; done", formatShellList(g.IPs, ""), command)
 }

@@ -120,7 +120,7 @@ func (s Status) splitIntoLines(advice remedy.Advice) (lines []Line) {
 	}
 	for line := range strings.Lines(text) {
 		if line = strings.TrimSpace(line); slices.Contains(advice.Commands, line) {
-			lines = append(lines, Line{line, true})
+			lines = append(lines, Line{AbbreviateCommand(line), true})
 		} else if line = strings.TrimLeft(line, ".,;# "); line != "" {
 			lines = append(lines, s.newSentence(line))
 		}

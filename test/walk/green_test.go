@@ -124,6 +124,12 @@ func TestStalledStandbyDoubtsItsView(t *testing.T) {
 			s.lb(1).crashAndRestart()
 			s.lb(1).setFaults(haproxyDies)
 		},
+		"the API is gone too": func(s *site) {
+			s.lb(3).powerOff()
+			s.lb(1).crashAndRestart()
+			s.lb(1).setFaults(haproxyDies)
+			s.changeAndPropagate(func() { s.apiGone = true })
+		},
 	} {
 		withSite(t, threeRanked, func(s *site) {
 			s.lb(2).stallDiskForTheCell(0)
@@ -132,8 +138,12 @@ func TestStalledStandbyDoubtsItsView(t *testing.T) {
 			s.advance(time.Second)
 			strike(s)
 			s.advance(10 * time.Second)
+			askedAt := time.Now()
 			if status := s.lb(2).readStatus(); status.JudgeClients().Outcome.IsGood() {
 				s.failf("%s, and lb2 says: %s", name, status.Summarize())
+			}
+			if took := time.Since(askedAt); took >= 2*time.Second {
+				s.failf("%s, and lb2 answers after %v, when the command has given up", name, took)
 			}
 		})
 	}

@@ -21,7 +21,8 @@ func listLines(s view.Status) (lines []string) {
 	all := slices.Concat(examineProbes(s), d.examineCluster(s, nil, nil))
 	SortByHarm(all)
 	for _, f := range ListForPeople(all, s.ListIPs(), s) {
-		lines = append(lines, strings.Join([]string{string(f.State), f.Fact(), f.Remedy, f.Details}, " | "))
+		remedy := view.AbbreviateCommand(f.Remedy) // as the command prints it
+		lines = append(lines, strings.Join([]string{string(f.State), f.Fact(), remedy, f.Details}, " | "))
 	}
 	return lines
 }

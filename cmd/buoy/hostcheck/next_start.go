@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -72,31 +71,10 @@ func DescribeDisabled(member string, units []string) []view.Finding {
 	if len(units) == 0 {
 		return nil
 	}
-	units = shortenAddressUnits(units)
-	f := view.NewSharedFinding(view.UnitDisabled, member, "the next boot of {subject} would not start %s", strings.Join(units, " and ")).
+	names := strings.Fields(view.AbbreviateCommand(strings.Join(units, " ")))
+	f := view.NewSharedFinding(view.UnitDisabled, member, "the next boot of {subject} would not start %s", strings.Join(names, " and ")).
 		Advise("enable that there: %s", remedy.Commandf("sudo systemctl enable %s", strings.Join(units, " ")))
 	return []view.Finding{f.WithRepair(view.RepairEnableUnits)}
-}
-
-// shortenAddressUnits returns the units, with patterns for bash in place of the units of many addresses.
-func shortenAddressUnits(units []string) []string {
-	var ips []netip.Addr
-	var others []string
-	for _, unit := range units {
-		_, instance, _ := strings.Cut(strings.TrimSuffix(unit, ".service"), "@")
-		if ip, err := netip.ParseAddr(instance); err == nil && unit == AddressUnit(ip) {
-			ips = append(ips, ip)
-		} else {
-			others = append(others, unit)
-		}
-	}
-	if len(ips) <= view.MaxNamedAddresses {
-		return units
-	}
-	for word := range strings.FieldsSeq(view.FormatShellList(ips, ".service")) {
-		others = append(others, "buoy-address@"+word)
-	}
-	return others
 }
 
 // DescribeFailingStart returns the finding that the daemon of member would not start again, because of err.
