@@ -75,14 +75,14 @@ func (l *loop) explainMove(order *fsm.Order, place placement.Placement, state fs
 	case isFailover(order.Code): // any other failover
 		order.Detect = max(l.measureDetection(holder, report, place.Reason, now)-order.Bridge, report.Detect)
 	}
-	l.splitOffWait(order, now)
+	l.measureWait(order, now)
 }
 
-// splitOffWait takes from the Detect of order the time in which the status has already been red because of the holder.
-func (l *loop) splitOffWait(order *fsm.Order, now time.Time) {
+// measureWait notes in order for how much of its Detect the status has already been red because of the holder.
+func (l *loop) measureWait(order *fsm.Order, now time.Time) {
 	redSince, isRed := l.redSince[order.From]
 	if wait := min(now.Sub(redSince), order.Detect); isRed && wait >= minWait {
-		order.Detect, order.Wait = order.Detect-wait, wait
+		order.Wait = wait
 	}
 }
 

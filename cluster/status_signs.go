@@ -91,6 +91,8 @@ func (l *loop) findFirstSign(problem view.Finding, status *diagnosis.Facts) time
 		if time.Since(l.lead.readyAt) < giveUpTime { // The address was dropped at the end of the last term.
 			return l.lead.lastLeaderContact
 		}
+	case problem.Topic == view.TopicContact && status.OfMember(problem.Member).Report.Bridged:
+		return l.findSilenceStart(id) // The bridge has served the clients until then.
 	case problem.Topic == view.TopicContact:
 		return fsm.Earliest(l.signs[id].failsSince, l.findSilenceStart(id))
 	}

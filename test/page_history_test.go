@@ -150,9 +150,13 @@ func TestE2EHistoryWithoutDaemons(t *testing.T) {
 	time.Sleep(5 * time.Second)
 	s.startAllHAProxies()
 	startedAt := time.Now()
-	for _, n := range s.w.Nodes() {
-		s.must(n.StartDaemon(t.Context()))
+	s.must(s.lb1.StartDaemon(t.Context()))
+	s.must(s.lb3.StartDaemon(t.Context()))
+	// The command writes to the data directory, which must not pass for a sign of life.
+	if out, err := s.lb2.Buoy(t.Context(), "recover"); err == nil {
+		t.Fatalf("the recovery was not refused: %s", out)
 	}
+	s.must(s.lb2.StartDaemon(t.Context()))
 	_, rows := s.readOutages()
 	if !slices.ContainsFunc(rows, func(row string) bool { return strings.HasPrefix(row, "Unknown") }) {
 		t.Errorf("no row is about an unknown time: %q", rows)

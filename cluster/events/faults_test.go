@@ -37,3 +37,20 @@ func TestFaultRecordIsSmall(t *testing.T) {
 		t.Errorf("%d faults, the last: %+v", len(got), got[len(got)-1])
 	}
 }
+
+func TestRestartsPushNoFaultOut(t *testing.T) {
+	now := time.Now()
+	newFault := func(member string) []view.Fault {
+		return []view.Fault{view.NewFault(view.NewFinding(view.FailedCheck, "fails").About(member), "lb1", now)}
+	}
+	stored := view.EndRecords(newFault("lb2"), now)
+	for range 2 * view.MaxFaults {
+		now = now.Add(time.Hour)
+		stored = view.AddGap(stored, "lb1", now.Add(-time.Second), now)
+	}
+	record := NewFaultRecord(stored)
+	record.update(newFault("lb3"), func(view.Fault) bool { return true }, now)
+	if got := record.List(); got[0].Member != "lb2" || len(got) > view.MaxFaults {
+		t.Errorf("%d records, the first: %+v", len(got), got[0])
+	}
+}

@@ -51,10 +51,14 @@ func (c *Changes) recordFaults(s *diagnosis.Facts, leads bool) {
 	var missing []string
 	switch {
 	case leads:
-		current = append(current, c.listRecords(s.ShownProblems(), s, now)...)
+		current = append(current, c.listRecords(s.ShownProblems(), listRecordedProblems(s), s, now)...)
 	case r.inquired != nil:
 		known := append(slices.DeleteFunc(slices.Clone(s.Findings), isHearsay), r.inquired.ListLeaderlessFaults()...)
-		current = append(current, c.listRecords(known, r.inquired, now)...)
+		problems := slices.DeleteFunc(listRecordedProblems(r.inquired), func(problem view.OutageProblem) bool {
+			f := problem.Finding // This node sees at once when its own outage ends.
+			return f.Member == s.Self && f.Topic == view.TopicBalancer && !hasFailingBalancer(s)
+		})
+		current = append(current, c.listRecords(known, problems, r.inquired, now)...)
 		missing = r.inquired.NameVotersMissingForQuorum()
 	default:
 		current = append(current, listFaults(slices.DeleteFunc(slices.Clone(s.Findings), isHearsay), s, now)...)
@@ -128,13 +132,20 @@ func (c *Changes) recordSlowElection(s *diagnosis.Facts, leads bool, now time.Ti
 
 func wasEverHeld(ip view.Address) bool { return ip.Term > 0 || ip.Holder != "" }
 
-// listRecords returns the records that would begin now for the known faults, and for the verdict of status. A fault
-// for which clients fail has only the record of its outage.
-func (c *Changes) listRecords(known []view.Finding, status *diagnosis.Facts, now time.Time) []view.Fault {
-	problems := listRecordedProblems(status)
+// hasFailingBalancer reports whether the balancer of this node has a fault.
+func hasFailingBalancer(s *diagnosis.Facts) bool {
+	isOwn := func(f view.Finding) bool { return f.Member == s.Self && f.Topic == view.TopicBalancer }
+	return slices.ContainsFunc(s.Problems, isOwn)
+}
+
+// listRecords returns the records that would begin now for the known faults, and for the problems behind the verdict of
+// status. A fault for which clients fail has only the record of its outage.
+func (c *Changes) listRecords(
+	known []view.Finding, problems []view.OutageProblem, status *diagnosis.Facts, now time.Time,
+) []view.Fault {
 	if len(problems) == 0 {
-		if hasSignsOfOutage(status) {
-			c.faults.notBefore = now
+		if hasSignsOfOutage(status) && status.Time.After(c.faults.notBefore) { // An inquiry may be seconds old.
+			c.faults.notBefore = status.Time
 		}
 		return c.dateLossOfQuorum(listFaults(known, status, now), status, now)
 	}

@@ -21,8 +21,8 @@ func newHistoryCommand(g *globals) *cobra.Command {
 		Use:   "history",
 		Short: "Show past failovers, with their causes and durations",
 		Long: `Show the last 100 moves of the address, newest last. The history is the same on all members, and
-survives restarts. More than three addresses that move together are one line. TOTAL is the sum of these
-stages, which a narrow terminal leaves out:
+survives restarts. More than three addresses that move together are one line; a site with many addresses
+keeps about 8 moves of each. TOTAL is the sum of these stages, which a narrow terminal leaves out:
 
   DETECT   from the first sign of the fault until it was confirmed
   ELECT    electing a new leader

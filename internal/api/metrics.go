@@ -38,7 +38,8 @@ var claimOutcomes = []ClaimOutcome{ClaimHeld, ClaimMoved, ClaimPending, ClaimOwn
 // stageDurations returns the durations in s by the names of the stages.
 func stageDurations(s fsm.Stages) map[string]time.Duration {
 	return map[string]time.Duration{
-		"detect": s.Detect, "elect": s.Elect, "bridge": s.Bridge, "wait": s.Wait, "claim": s.Claim, "confirm": s.Confirm,
+		"detect": s.Detect - s.Wait, "elect": s.Elect, "bridge": s.Bridge, "wait": s.Wait,
+		"claim": s.Claim, "confirm": s.Confirm,
 	}
 }
 

@@ -102,7 +102,7 @@ func (s *Facts) newTransition(t fsm.Transition) view.Transition {
 		At: t.At.UTC(), IP: t.IP, From: cmp.Or(t.FormerMember, t.From), To: t.To, Reason: t.Reason, Cause: t.Cause,
 		IsFromInstance: s.isFromInstance(t),
 		StagesMS: view.Stages{
-			Detect:  view.RoundToMillis(t.Stages.Detect),
+			Detect:  view.RoundToMillis(t.Stages.Detect - t.Stages.Wait),
 			Elect:   view.RoundToMillis(t.Stages.Elect),
 			Bridge:  view.RoundToMillis(t.Stages.Bridge),
 			Wait:    view.RoundToMillis(t.Stages.Wait),

@@ -15,8 +15,15 @@ const NotRunning Code = "not_running"
 // firstStart is the CauseKey of the gap that ends with the first start of a member, and so has no beginning.
 const firstStart = "first start"
 
-// minRunTime is how long a daemon must run between two gaps. A daemon that fails at its start has seen nothing.
-const minRunTime = time.Second
+const (
+	// minRunTime is how long a daemon must run between two gaps. A daemon that fails at its start has seen nothing.
+	minRunTime = time.Second
+	// maxGaps is how many gaps a member keeps. They have their own limit, so that restarts push no outage out.
+	maxGaps = 30
+	// minUnknownTime is the shortest time that is shown as unknown. Otherwise each restart of a daemon would get a row
+	// while the other members are down.
+	minUnknownTime = 2 * time.Second
+)
 
 // AddGap returns the records of the member self with a time in which its daemon did not run. from is the zero time if
 // it has never run before.
@@ -35,7 +42,23 @@ func AddGap(records []Fault, self string, from, until time.Time) []Fault {
 	if from.IsZero() {
 		gap.At, gap.CauseKey, gap.Fact = until, firstStart, "buoy was started for the first time on "+self
 	}
-	return append(records, gap)
+	return append(makeRoomForGap(records), gap)
+}
+
+// makeRoomForGap removes the shortest gap from the records if they have maxGaps. The first start stays.
+func makeRoomForGap(records []Fault) []Fault {
+	var gaps []int
+	for i, f := range records {
+		if f.Code == NotRunning && f.CauseKey != firstStart {
+			gaps = append(gaps, i)
+		}
+	}
+	if len(gaps) < maxGaps {
+		return records
+	}
+	lengthOf := func(i int) time.Duration { return records[i].End(time.Time{}).Sub(records[i].At) }
+	shortest := slices.MinFunc(gaps, func(a, b int) int { return cmp.Compare(lengthOf(a), lengthOf(b)) })
+	return slices.Delete(records, shortest, shortest+1)
 }
 
 // EndRecords returns the records as far as they were known at the given time: those that last end then.
@@ -71,7 +94,9 @@ func findUnknownTimes(now time.Time, records [][]Fault) []Span {
 		}
 		unknown = uniteSpans(common)
 	}
-	return slices.DeleteFunc(unknown, func(span Span) bool { return span.At.IsZero() })
+	return slices.DeleteFunc(unknown, func(span Span) bool {
+		return span.At.IsZero() || span.Until.Sub(span.At) < minUnknownTime
+	})
 }
 
 // newUnknownEntry returns the entry of a Timeline for a time of which no member knows.

@@ -34,6 +34,8 @@ func compareFaults(a, b Fault) int {
 // selectRecords returns the records that tell of a fault, in the order of their beginnings.
 func selectRecords(all []Fault, now time.Time) (selected []Fault) {
 	all = slices.DeleteFunc(all, func(f Fault) bool { return f.Code == NotRunning })
+	slices.SortStableFunc(all, compareFaults)
+	joinSilences(all, now)
 	for _, f := range all {
 		if f.Until != nil && f.Until.Before(f.At) { // The clock was set back.
 			f.Until, f.AtLeast = new(f.At), true
@@ -52,6 +54,22 @@ func selectRecords(all []Fault, now time.Time) (selected []Fault) {
 	}
 	slices.SortStableFunc(selected, compareFaults)
 	return selected
+}
+
+// joinSilences lets each record of a silent member last until the last leader in a row has stopped missing that member.
+// The records are in the order of their beginnings.
+func joinSilences(records []Fault, now time.Time) {
+	for i := range records {
+		first := &records[i]
+		for _, next := range records[i+1:] {
+			if first.Code != Unanswered || !first.AtLeast || next.At.Sub(first.End(now)) > SameFaultGap {
+				break
+			}
+			if next.Code == Unanswered && next.Member == first.Member {
+				first.extend(next.Until, next.AtLeast)
+			}
+		}
+	}
 }
 
 // findIncidents joins the records of each fault of a member. No incident goes through one of the unknown times, and

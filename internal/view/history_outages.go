@@ -11,7 +11,7 @@ import (
 const (
 	// maxOutagePause is how long the verdict may be good within one outage. It is for a moment after a change of the
 	// leader or the holder, until the first checks have answered.
-	maxOutagePause = time.Second
+	maxOutagePause = 2 * time.Second
 	// maxUnseenTime is that time after a record whose end nobody saw. A daemon that is killed loses the end of its
 	// record, and the next leader must be elected.
 	maxUnseenTime = FaultSaveInterval + SameFaultGap

@@ -61,6 +61,14 @@ func (r records) gap(from, until float64) records {
 	return r
 }
 
+// restarts appends a short gap every ten seconds.
+func (r records) restarts(count int) records {
+	for i := range count {
+		r = r.gap(float64(100+10*i), float64(100+10*i)+0.3)
+	}
+	return r
+}
+
 func (r records) firstStart(at float64) records {
 	r.faults = view.AddGap(r.faults, r.member, time.Time{}, atSecond(at))
 	return r
@@ -130,6 +138,13 @@ func TestEachOutageIsOneRow(t *testing.T) {
 		"a long time without a holder": {
 			[]records{lb2.fault("", view.Unheld, "", 0, 9).asOutage(true)}, "0: 9s unheld. Clients were affected",
 		},
+		"a member is isolated under two leaders": {
+			[]records{
+				lb1.fault("lb3", view.Unanswered, view.TopicContact, 0, 60).unseenEnd().outage("lb1", 59.7, 60),
+				lb2.fault("lb3", view.Unanswered, view.TopicContact, 61, 600), lb3.doubt("lb1", 1, 601),
+			},
+			"59.7: 300ms lb1 unserved. Clients were affected",
+		},
 		"a member is isolated, and the leader is lost later": {
 			[]records{lb1.fault("lb3", view.Unanswered, view.TopicContact, 0, 600).unseenEnd(), lb3.doubt("lb1", 1, 615)},
 			"600: at least 15s lb1 no_leader. Clients may have been affected",
@@ -147,13 +162,15 @@ func TestUnknownTimes(t *testing.T) {
 		members []records
 		want    string
 	}{
-		"a new cluster":             {[]records{lb1, lb2, lb3}, ""},
-		"one restart after another": {[]records{lb1.gap(10, 20), lb2.gap(20, 30), lb3.gap(30, 40)}, ""},
-		"one member has run":        {[]records{lb1.gap(10, 20), lb2.gap(10, 20), lb3}, ""},
-		"no member has run":         {[]records{lb1.gap(10, 25), lb2.gap(12, 20), lb3.gap(8, 22)}, "12: 8s unknown"},
-		"the others do not answer":  {[]records{lb1.gap(10, 25)}, "10: 15s unknown"},
-		"a member has joined since": {[]records{lb1.gap(10, 25), recordsOf("lb4").firstStart(99)}, "10: 15s unknown"},
-		"starts fail":               {[]records{lb1.gap(10, 25).gap(25.1, 30).gap(30.1, 35)}, "10: 25s unknown"},
+		"a new cluster":                             {[]records{lb1, lb2, lb3}, ""},
+		"one restart after another":                 {[]records{lb1.gap(10, 20), lb2.gap(20, 30), lb3.gap(30, 40)}, ""},
+		"one member has run":                        {[]records{lb1.gap(10, 20), lb2.gap(10, 20), lb3}, ""},
+		"no member has run":                         {[]records{lb1.gap(10, 25), lb2.gap(12, 20), lb3.gap(8, 22)}, "12: 8s unknown"},
+		"the others do not answer":                  {[]records{lb1.gap(10, 25)}, "10: 15s unknown"},
+		"a member has joined since":                 {[]records{lb1.gap(10, 25), recordsOf("lb4").firstStart(99)}, "10: 15s unknown"},
+		"a restart, while the others do not answer": {[]records{lb1.gap(10, 10.2)}, ""},
+		"many restarts later":                       {[]records{lb1.gap(10, 25).restarts(110)}, "10: 15s unknown"},
+		"starts fail":                               {[]records{lb1.gap(10, 25).gap(25.1, 30).gap(30.1, 35)}, "10: 25s unknown"},
 		"within an outage": {
 			[]records{lb1.outage("lb1", 10, 12).unseenEnd().gap(18, 25).outage("lb1", 25, 30)},
 			"10: at least 8s lb1 unserved. Clients were affected; 18: 7s unknown; 25: 5s lb1 unserved. Clients were affected",

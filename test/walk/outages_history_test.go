@@ -70,6 +70,10 @@ func (s story) hasInventedOutage(f view.Fault) bool {
 			}
 		}
 	}
+	// A leader whose disk has stalled does not notice its successor, and ends only 5 s later. Nobody sees that end.
+	if n := len(f.Outages); n > 0 && f.Outages[n-1].AtLeast {
+		invented -= 3 * time.Second
+	}
 	return invented > tolerateInHistory(certain)
 }
 

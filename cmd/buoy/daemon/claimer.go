@@ -72,7 +72,7 @@ func (c claimingNode) IsMember() bool {
 	if !datadir.HasDatabase(cfg.Node.DataDir) {
 		return false
 	}
-	dir, err := datadir.Open(cfg.Node.DataDir, cfg.Cluster, cfg.Node.ID)
+	dir, err := openDataDir(cfg)
 	if err != nil {
 		return true // The start fails with that error in a moment.
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/buoy-lb/buoy/cluster/datadir"
 	"github.com/buoy-lb/buoy/cluster/events"
+	"github.com/buoy-lb/buoy/cmd/buoy/config"
 	"github.com/buoy-lb/buoy/internal/clock"
 	"github.com/buoy-lb/buoy/internal/view"
 )
@@ -37,30 +38,43 @@ type faultStore struct {
 	fetchedAt time.Time
 }
 
-// openFaultStore reads the stored record, and adds the time since lastWrite, in which no daemon has run here. A damaged
-// record is dropped, because nothing depends on it.
-func openFaultStore(dir *datadir.Dir, lastWrite time.Time, log hclog.Logger) *faultStore {
+// openDataDir opens the data directory, and stores a gap since the last write to it. Opening writes too, so after a
+// start that fails, or a command that is refused, nobody could tell any more when the last daemon stopped.
+func openDataDir(cfg *config.Config) (*datadir.Dir, error) {
+	lastWrite := findLastWrite(cfg.Node.DataDir)
+	dir, err := datadir.Open(cfg.Node.DataDir, cfg.Cluster, cfg.Node.ID)
+	if err != nil {
+		return nil, err
+	}
+	var past []view.Fault
+	if dir.ReadFaults(&past) == nil { // openFaultStore reports a damaged record.
+		_ = dir.WriteFaults(view.AddGap(past, dir.Name, lastWrite, time.Now())) // The check of the disk warns.
+	}
+	return dir, nil
+}
+
+// openFaultStore reads the stored record. A damaged record is dropped, because nothing depends on it.
+func openFaultStore(dir *datadir.Dir, log hclog.Logger) *faultStore {
 	var past []view.Fault
 	if err := dir.ReadFaults(&past); err != nil {
 		log.Warn("cannot read the history of faults, starting a new one", "error", err)
-		past = nil
-	}
-	past = view.AddGap(past, dir.Name, lastWrite, time.Now())
-	// Opening the directory has written to it. So if this start fails, the next one cannot tell when the gap began.
-	if err := dir.WriteFaults(past); err != nil {
-		log.Debug("cannot store the record of faults", "error", err) // The check of the disk warns.
+		past = view.AddGap(nil, dir.Name, time.Time{}, time.Now()) // It knows as little as a new member.
 	}
 	return &faultStore{own: events.NewFaultRecord(past), dir: dir, log: log, others: map[string][]view.Fault{}}
 }
 
-// recordRecovery adds to the stored record that no daemon has run since lastWrite, and that `buoy recover` has removed
-// the lost members. See view.AddRecovery.
-func recordRecovery(dir *datadir.Dir, lost []view.Member, lastWrite, lastEntry time.Time) error {
+// recordRecovery adds to the stored record that `buoy recover` has removed the lost members. See view.AddRecovery.
+func recordRecovery(dir *datadir.Dir, lost []view.Member, lastEntry time.Time) error {
 	var past []view.Fault
 	if err := dir.ReadFaults(&past); err != nil {
 		return err
 	}
-	past = view.AddGap(past, dir.Name, lastWrite, time.Now())
+	for _, gap := range slices.Backward(past) { // The command may have taken long since it has stored the last gap.
+		if gap.Code == view.NotRunning {
+			past = view.AddGap(past, dir.Name, gap.End(time.Time{}), time.Now())
+			break
+		}
+	}
 	if len(lost) > 0 {
 		past = view.AddRecovery(past, dir.Name, lost, lastEntry, time.Now())
 	}
