@@ -10,6 +10,7 @@ import (
 
 	"github.com/buoy-lb/buoy/internal/remedy"
 	"github.com/buoy-lb/buoy/internal/view"
+	_ "github.com/buoy-lb/buoy/test/testutil"
 )
 
 // listAddresses returns count addresses from first on, with step between them.
