@@ -15,7 +15,7 @@ const faultsFile = "faults.json"
 
 // ReadFaults decodes what WriteFaults has last stored into faults. It changes nothing if there is no such file.
 func (d *Dir) ReadFaults(faults any) error {
-	data, err := textfile.Read(filepath.Join(d.path, faultsFile), textfile.MaxConfig)
+	data, err := textfile.Read(filepath.Join(d.path, faultsFile), textfile.MaxFaults)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

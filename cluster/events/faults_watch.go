@@ -31,7 +31,7 @@ type faultWatch struct {
 
 // recordFaults updates the record with what this node knows. A leader knows all members, and has the verdict. Any other
 // node knows its own checks, and what Inquire has found.
-func (c *Changes) recordFaults(s *diagnosis.Facts, leads bool) {
+func (c *Changes) recordFaults(s *diagnosis.Facts, leads, isStopping bool) {
 	r, now := c.Faults, time.Now()
 	if r == nil {
 		return
@@ -54,14 +54,14 @@ func (c *Changes) recordFaults(s *diagnosis.Facts, leads bool) {
 		current = append(current, c.listRecords(s.ShownProblems(), listRecordedProblems(s), s, now)...)
 	case r.inquired != nil:
 		known := append(slices.DeleteFunc(slices.Clone(s.Findings), isHearsay), r.inquired.ListLeaderlessFaults()...)
-		problems := slices.DeleteFunc(listRecordedProblems(r.inquired), func(problem view.OutageProblem) bool {
-			f := problem.Finding // This node sees at once when its own outage ends.
-			return f.Member == s.Self && f.Topic == view.TopicBalancer && !hasFailingBalancer(s)
-		})
+		problems := r.dropOwnPastOutage(listRecordedProblems(r.inquired), s)
 		current = append(current, c.listRecords(known, problems, r.inquired, now)...)
 		missing = r.inquired.NameVotersMissingForQuorum()
 	default:
 		current = append(current, listFaults(slices.DeleteFunc(slices.Clone(s.Findings), isHearsay), s, now)...)
+		if outage, isSlow := c.findSlowElection(s, now); isSlow && isStopping { // It will not see the end.
+			current = append(current, outage)
+		}
 		// This node may be the next leader.
 		if s.LeaderID != "" && hasSignsOfOutage(s) && s.JudgeClients().Outcome.IsGood() {
 			c.faults.notBefore = now
@@ -99,43 +99,32 @@ func (c *Changes) recordStandstill(self string, now time.Time) {
 	watch.lastStepAt = now
 }
 
-// recordSlowElection records the outage that an election on an own network has caused, which may be over before the
-// first inquiry. The caller has the record's lock.
-func (c *Changes) recordSlowElection(s *diagnosis.Facts, leads bool, now time.Time) {
-	watch := &c.faults
-	if s.LeaderID == "" || (s.Leads() && !leads) {
-		if s.LeaderID == "" && s.MayLackAddress() {
-			watch.unheldSince = cmp.Or(watch.unheldSince, now)
-		}
-		if c.Faults.inquired != nil && !watch.unheldSince.IsZero() { // The time until now has its own record.
-			watch.unheldSince, watch.followedTerm = now, 0
-		}
-		return
-	}
-	began := slices.MaxFunc([]time.Time{cmp.Or(watch.unheldSince, now), watch.notBefore}, time.Time.Compare)
-	// A node that has not won may only have been cut off or restarted, unless it has followed the previous leader too.
-	// And it cannot tell whether another member has kept the address.
-	mayKeep := func(m view.Member) bool { return m.KeepsAddresses }
-	hasWatched := watch.followedTerm > 0 && watch.followedTerm < s.Raft.Term && !slices.ContainsFunc(s.Members, mayKeep)
-	if (leads || hasWatched) && now.Sub(began) >= time.Second && slices.ContainsFunc(s.Addresses, wasEverHeld) {
-		f := view.NewFinding(view.NoLeader, "no member could have the address until a leader was elected")
-		f.Topic = "" // No single member is at fault.
-		outage := view.NewFault(f, s.Self, began).AsOutage(view.OutageCause{})
-		outage.NoticedAt = new(now.UTC())
-		c.Faults.add(outage) // The update ends it.
-	}
-	watch.unheldSince, watch.followedTerm = time.Time{}, s.Raft.Term
-	if leads {
-		watch.followedTerm = 0
-	}
-}
-
 func wasEverHeld(ip view.Address) bool { return ip.Term > 0 || ip.Holder != "" }
 
-// hasFailingBalancer reports whether the balancer of this node has a fault.
-func hasFailingBalancer(s *diagnosis.Facts) bool {
+// dropOwnPastOutage returns the problems of an inquiry without those about this node's balancer, if that has recovered
+// since. The node sees that at once, and an inquiry may take seconds. If the outage has no record yet, it gets one with
+// the times of the failed check. The caller has the lock.
+func (r *FaultRecord) dropOwnPastOutage(problems []view.OutageProblem, s *diagnosis.Facts) []view.OutageProblem {
 	isOwn := func(f view.Finding) bool { return f.Member == s.Self && f.Topic == view.TopicBalancer }
-	return slices.ContainsFunc(s.Problems, isOwn)
+	isOwnProblem := func(problem view.OutageProblem) bool { return isOwn(problem.Finding) }
+	i := slices.IndexFunc(problems, isOwnProblem)
+	if i < 0 || slices.ContainsFunc(s.Problems, isOwn) {
+		return problems
+	}
+	for _, last := range slices.Backward(r.faults) {
+		if last.Member != s.Self || last.Topic != view.TopicBalancer {
+			continue
+		}
+		isRecorded := func(f view.Fault) bool {
+			return f.Health == view.HealthDegraded && f.Member == s.Self && !f.End(s.Time).Before(last.At)
+		}
+		if !slices.ContainsFunc(r.faults, isRecorded) {
+			last.Code, last.NoticedAt = problems[i].Code, new(s.Time)
+			r.add(last.AsOutage(problems[i].OutageCause))
+		}
+		break
+	}
+	return slices.DeleteFunc(problems, isOwnProblem)
 }
 
 // listRecords returns the records that would begin now for the known faults, and for the problems behind the verdict of

@@ -45,7 +45,8 @@ func AddGap(records []Fault, self string, from, until time.Time) []Fault {
 	return append(makeRoomForGap(records), gap)
 }
 
-// makeRoomForGap removes the shortest gap from the records if they have maxGaps. The first start stays.
+// makeRoomForGap removes a gap from the records if they have maxGaps: one that is too short to be shown, or else the
+// oldest. The first start stays.
 func makeRoomForGap(records []Fault) []Fault {
 	var gaps []int
 	for i, f := range records {
@@ -56,9 +57,9 @@ func makeRoomForGap(records []Fault) []Fault {
 	if len(gaps) < maxGaps {
 		return records
 	}
-	lengthOf := func(i int) time.Duration { return records[i].End(time.Time{}).Sub(records[i].At) }
-	shortest := slices.MinFunc(gaps, func(a, b int) int { return cmp.Compare(lengthOf(a), lengthOf(b)) })
-	return slices.Delete(records, shortest, shortest+1)
+	isShort := func(i int) bool { return records[i].End(time.Time{}).Sub(records[i].At) < minUnknownTime }
+	dropped := gaps[max(slices.IndexFunc(gaps, isShort), 0)]
+	return slices.Delete(records, dropped, dropped+1)
 }
 
 // EndRecords returns the records as far as they were known at the given time: those that last end then.

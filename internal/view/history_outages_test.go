@@ -69,6 +69,14 @@ func (r records) restarts(count int) records {
 	return r
 }
 
+// reboots appends a gap of ten seconds every twenty.
+func (r records) reboots(count int) records {
+	for i := range count {
+		r = r.gap(float64(100+20*i), float64(110+20*i))
+	}
+	return r
+}
+
 func (r records) firstStart(at float64) records {
 	r.faults = view.AddGap(r.faults, r.member, time.Time{}, atSecond(at))
 	return r
@@ -170,7 +178,10 @@ func TestUnknownTimes(t *testing.T) {
 		"a member has joined since":                 {[]records{lb1.gap(10, 25), recordsOf("lb4").firstStart(99)}, "10: 15s unknown"},
 		"a restart, while the others do not answer": {[]records{lb1.gap(10, 10.2)}, ""},
 		"many restarts later":                       {[]records{lb1.gap(10, 25).restarts(110)}, "10: 15s unknown"},
-		"starts fail":                               {[]records{lb1.gap(10, 25).gap(25.1, 30).gap(30.1, 35)}, "10: 25s unknown"},
+		"after many longer reboots": {
+			[]records{lb1.reboots(40).gap(2000, 2005).gap(2100, 2100.3), lb2.gap(2000, 2005)}, "2000: 5s unknown",
+		},
+		"starts fail": {[]records{lb1.gap(10, 25).gap(25.1, 30).gap(30.1, 35)}, "10: 25s unknown"},
 		"within an outage": {
 			[]records{lb1.outage("lb1", 10, 12).unseenEnd().gap(18, 25).outage("lb1", 25, 30)},
 			"10: at least 8s lb1 unserved. Clients were affected; 18: 7s unknown; 25: 5s lb1 unserved. Clients were affected",

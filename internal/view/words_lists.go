@@ -137,7 +137,7 @@ func abbreviateWords(words []string) (patterns []string, count int) {
 		}
 		ips = append(ips, ip)
 	}
-	if len(ips) <= MaxNamedAddresses {
+	if len(ips) <= MaxNamedAddresses || suffix == "," { // A list with commas is a part of a sentence.
 		return words[:1], 1
 	}
 	for pattern := range strings.FieldsSeq(formatShellList(ips, suffix)) {

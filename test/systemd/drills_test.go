@@ -131,13 +131,14 @@ func (s *lossScene) watchStatus(round int, isDone func() bool) {
 	}
 }
 
-// readFaults returns the incidents in the history that have begun after since.
+// readFaults returns the incidents in the history that have begun after since. A silent member counts from its last
+// answer, which may have come a second earlier.
 func (m *machine) readFaults(since time.Time) (faults []view.Fault) {
 	m.t.Helper()
 	var all []view.Event
 	m.must(json.Unmarshal([]byte(m.run("buoy history --faults --json")), &all))
 	for _, e := range all {
-		if e.Fault != nil && e.Fault.PartOf == nil && e.At.After(since) {
+		if e.Fault != nil && e.Fault.PartOf == nil && e.At.After(since.Add(-2*time.Second)) {
 			faults = append(faults, *e.Fault)
 		}
 	}

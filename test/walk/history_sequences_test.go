@@ -60,3 +60,40 @@ func TestHistoryOfSequences(t *testing.T) {
 		})
 	}
 }
+
+// TestHistoryOfShortOutagesWithoutQuorum: each outage is over before the inquiry that has seen it returns.
+func TestHistoryOfShortOutagesWithoutQuorum(t *testing.T) {
+	testutil.SlowWithRace(t)
+	const count = 8
+	withSite(t, threeRanked.withHistory(), func(s *site) {
+		s.lb(2).powerOff()
+		s.lb(3).powerOff()
+		for range count {
+			s.advance(20300 * time.Millisecond)
+			s.lb(1).setFaults(haproxyDies)
+			s.advance(3500 * time.Millisecond)
+			s.lb(1).setFaults(func(f *faults) { f.haproxyDead = false })
+		}
+		s.advance(10 * time.Second)
+		rows := slices.DeleteFunc(s.lb(1).collectFaults(), func(f view.Fault) bool { return len(f.Outages) == 0 })
+		if len(rows) != count {
+			s.failf("%d of %d outages have a row", len(rows), count)
+		}
+	})
+}
+
+// TestHistoryOfRestartOfAll stops one daemon after the other on an own network, and starts them again at once.
+func TestHistoryOfRestartOfAll(t *testing.T) {
+	testutil.SlowWithRace(t)
+	withSite(t, threeRanked.withProvider(layer2).withHistory(), func(s *site) {
+		for number := 1; number <= 3; number++ {
+			s.lb(number).stopDaemon(false)
+		}
+		s.advance(time.Second)
+		s.repairAll()
+		s.advance(settle)
+		if !slices.ContainsFunc(s.lb(1).collectFaults(), func(f view.Fault) bool { return len(f.Outages) > 0 }) {
+			s.failf("the history has no outage")
+		}
+	})
+}

@@ -53,12 +53,16 @@ func openDataDir(cfg *config.Config) (*datadir.Dir, error) {
 	return dir, nil
 }
 
-// openFaultStore reads the stored record. A damaged record is dropped, because nothing depends on it.
-func openFaultStore(dir *datadir.Dir, log hclog.Logger) *faultStore {
+// openFaultStore reads the stored record, and adds the gap since lastWrite, which openDataDir may not have been able to
+// store. A damaged record is dropped, because nothing depends on it.
+func openFaultStore(dir *datadir.Dir, lastWrite time.Time, log hclog.Logger) *faultStore {
 	var past []view.Fault
 	if err := dir.ReadFaults(&past); err != nil {
 		log.Warn("cannot read the history of faults, starting a new one", "error", err)
-		past = view.AddGap(nil, dir.Name, time.Time{}, time.Now()) // It knows as little as a new member.
+		past = nil
+	}
+	if !lastWrite.IsZero() || len(past) == 0 {
+		past = view.AddGap(past, dir.Name, lastWrite, time.Now())
 	}
 	return &faultStore{own: events.NewFaultRecord(past), dir: dir, log: log, others: map[string][]view.Fault{}}
 }

@@ -180,7 +180,7 @@ func (s *Setup) printFindings(found []doctor.Finding) {
 	}
 	for _, f := range found {
 		if !f.IsHidden {
-			output.Finding(s.Out, string(f.State), f.Check, f.Fact(), f.Remedy)
+			output.Finding(s.Out, string(f.State), f.Check, f.Fact(), view.AbbreviateCommand(f.Remedy))
 		}
 	}
 }
