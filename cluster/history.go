@@ -18,8 +18,8 @@ import (
 // keepalivedName stands for the former holder when a member takes over from the keepalived on its own machine.
 const keepalivedName = "keepalived"
 
-// minWait is the shortest wait that is a stage of its own. In every failover, a moment passes between the red status and
-// the order.
+// minWait is the shortest wait that is a stage of its own. In every failover, a moment passes between the red status
+// and the order.
 const minWait = time.Second
 
 // addElectionTime counts the time until this leader was ready as election, if a former leader has left order without an answer.

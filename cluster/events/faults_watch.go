@@ -20,8 +20,8 @@ const maxStepPause = 3 * time.Second
 // faultWatch is what Changes remembers between two updates of the FaultRecord.
 type faultWatch struct {
 	lastStepAt time.Time // by the wall clock, which goes on while the machine is suspended
-	// notBefore is the earliest time from which the next outage can count, whatever its signs say. The daemon did not run
-	// before, or clients were served in spite of those signs.
+	// notBefore is the earliest time from which the next outage can count, whatever its signs say. The daemon did
+	// not run before, or clients were served in spite of those signs.
 	notBefore time.Time
 	// unheldSince is since when the address may have been on no machine, for the lack of a leader. It is zero once a
 	// leader is in charge. followedTerm is the last term in which this node has followed another.
@@ -248,9 +248,9 @@ func listFaults(found []view.Finding, status *diagnosis.Facts, now time.Time) (f
 	return faults
 }
 
-// foldAddresses returns the findings with one for all addresses of a large site that have the same fault. Otherwise that
-// fault would push all others out of the record. Unlike view.GroupByFate, it compares no texts, because it runs in each
-// step of the loop.
+// foldAddresses returns the findings with one for all addresses of a large site that have the same fault. Otherwise
+// that fault would push all others out of the record. Unlike view.GroupByFate, it compares no texts, because it runs in
+// each step of the loop.
 func foldAddresses(found []view.Finding, status *diagnosis.Facts) (folded []view.Finding) {
 	if len(status.Addresses) <= view.MaxNamedAddresses {
 		return found
@@ -278,7 +278,8 @@ func foldAddresses(found []view.Finding, status *diagnosis.Facts) (folded []view
 	return folded
 }
 
-// outlastsRecovery reports whether f is about a member that `buoy recover` has removed, and an address has not reached a member since.
+// outlastsRecovery reports whether f is about a member that `buoy recover` has removed, and an address has not
+// reached a member since.
 func outlastsRecovery(f view.Fault, s *diagnosis.Facts) bool {
 	isMember := func(name string) bool { _, ok := s.Member(name); return ok }
 	isStranded := func(a view.Address) bool { return !isMember(a.Holder) }

@@ -53,13 +53,15 @@ func (p page) Timeline() *pageTimeline {
 		return nil
 	}
 	t := &pageTimeline{From: p.Time.Add(-p.measureTimeline()), To: p.Time}
-	holdings := listHoldings(view.GroupMoves(slices.Concat(p.listFirstHolders(moves, t.From), moves)), p.Addresses, t.To)
+	moves = slices.Concat(p.listFirstHolders(moves, t.From), moves)
+	holdings := listHoldings(view.GroupMoves(moves), p.Addresses, t.To)
 	for i, m := range slices.Concat(p.Members, p.listFormerMembers()) {
 		l := t.drawFaults(faults, m)
 		l.Held, l.IsFormer = t.drawHoldings(holdings, m.ID), i >= len(p.Members)
 		if p.HasOldView() && p.Raft.LastContactMS != nil {
 			lastContact := p.Time.Add(-time.Duration(*p.Raft.LastContactMS) * time.Millisecond)
-			l.Unknown = t.addBar(l.Unknown, lastContact, t.To, formatClock(lastContact)+": the last news from the leader")
+			text := formatClock(lastContact) + ": the last news from the leader"
+			l.Unknown = t.addBar(l.Unknown, lastContact, t.To, text)
 		}
 		if !l.IsFormer || len(l.Held)+len(l.Faults)+len(l.Silent) > 0 {
 			t.Lanes = append(t.Lanes, l)

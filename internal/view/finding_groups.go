@@ -48,7 +48,8 @@ func (s Status) MergeFindings(group Group[Finding]) Finding {
 	}
 	if statement := group.Mention(f.Statement); statement != f.Statement {
 		f.Statement = statement
-		f = f.Because(f.Cause, group.IPs) // Other members share the finding only if they have it for the same addresses.
+		// Other members share the finding only if they have it for the same addresses.
+		f = f.Because(f.Cause, group.IPs)
 		f.ListStatement = slices.Clone(f.ListStatement)
 		for i, part := range f.ListStatement {
 			f.ListStatement[i] = group.Mention(part)

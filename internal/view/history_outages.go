@@ -85,7 +85,7 @@ func (o outage) reaches(at time.Time, unknown []Span) bool {
 	return pause <= maxOutagePause || (o.isEndUnseen && pause <= maxUnseenTime && !isInterrupted(o.until, at, unknown))
 }
 
-// isInterrupted reports whether one of the unknown times lies between the end of one thing and the beginning of the next.
+// isInterrupted reports whether one of the unknown times lies between one end and the next beginning.
 func isInterrupted(end, beginning time.Time, unknown []Span) bool {
 	next, found := findNextSpan(unknown, end)
 	return found && next.At.Before(beginning) && end.Before(beginning)

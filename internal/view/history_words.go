@@ -19,7 +19,8 @@ func (f Fault) FormatLength() string {
 
 // formatOutages returns for how long f has affected clients.
 func (f Fault) formatOutages() string {
-	return formatDuration(measureSpans(f.Outages), slices.ContainsFunc(f.Outages, func(o Span) bool { return o.AtLeast }))
+	isMinimum := slices.ContainsFunc(f.Outages, func(o Span) bool { return o.AtLeast })
+	return formatDuration(measureSpans(f.Outages), isMinimum)
 }
 
 // formatDuration returns length for people, after "at least" if it is a minimum.

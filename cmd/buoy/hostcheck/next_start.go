@@ -72,7 +72,8 @@ func DescribeDisabled(member string, units []string) []view.Finding {
 		return nil
 	}
 	names := strings.Fields(view.AbbreviateCommand(strings.Join(units, " ")))
-	f := view.NewSharedFinding(view.UnitDisabled, member, "the next boot of {subject} would not start %s", strings.Join(names, " and ")).
+	const format = "the next boot of {subject} would not start %s"
+	f := view.NewSharedFinding(view.UnitDisabled, member, format, strings.Join(names, " and ")).
 		Advise("enable that there: %s", remedy.Commandf("sudo systemctl enable %s", strings.Join(units, " ")))
 	return []view.Finding{f.WithRepair(view.RepairEnableUnits)}
 }

@@ -14,7 +14,9 @@ import (
 func History(w io.Writer, moves []view.Move) { printHistory(w, detectPalette(w), moves) }
 
 func printHistory(w io.Writer, p palette, moves []view.Move) {
-	t := table{{"WHEN", "ADDRESS", "FROM", "TO", "TOTAL", "DETECT", "ELECT", "BRIDGE", "WAIT", "CLAIM", "CONFIRM", "REASON"}}
+	t := table{{
+		"WHEN", "ADDRESS", "FROM", "TO", "TOTAL", "DETECT", "ELECT", "BRIDGE", "WAIT", "CLAIM", "CONFIRM", "REASON",
+	}}
 	for _, m := range moves {
 		ms := m.StagesMS
 		row := []string{m.At.Local().Format(time.DateTime), nameMoved(m), cmp.Or(m.DescribeFrom(), "-"), m.To}
@@ -48,7 +50,8 @@ func Events(w io.Writer, events []view.Event) {
 	for _, e := range events {
 		when := e.At.Local().Format(time.DateTime)
 		if m := e.Move; m != nil {
-			what := fmt.Sprintf("%s from %s to %s: %s", nameMoved(*m), cmp.Or(m.DescribeFrom(), "nobody"), m.To, m.Explain())
+			from := cmp.Or(m.DescribeFrom(), "nobody")
+			what := fmt.Sprintf("%s from %s to %s: %s", nameMoved(*m), from, m.To, m.Explain())
 			t = append(t, []string{when, "move", view.FormatMillis(m.StagesMS.Total), what})
 		} else {
 			kind := "fault"
