@@ -39,7 +39,8 @@ func (c *Changes) recordFaults(s *diagnosis.Facts, leads, isStopping bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c.recordStandstill(s.Self, now)
-	if c.leaderLost {
+	// A node with a stalled disk names its last leader however long that has been silent.
+	if c.leaderLost || (s.LeaderID != "" && s.Raft.LastContactMS != nil && !s.HasRecentContact()) {
 		wakeup.Send(r.leaderless)
 	} else {
 		r.inquired = nil
