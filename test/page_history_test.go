@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -104,10 +105,10 @@ func TestE2EHistoryOfQuickFailover(t *testing.T) {
 // TestE2EHistoryOfFrozenDaemon: HAProxy serves all the time, and the status has only a doubt.
 func TestE2EHistoryOfFrozenDaemon(t *testing.T) {
 	s := newHistoryStory(t)
-	s.lb1.Freeze()
+	s.lb1.Daemon.Signal(syscall.SIGSTOP)
 	s.page.awaitTrue(headline("lb2"))
 	time.Sleep(4 * time.Second)
-	s.lb1.Thaw()
+	s.lb1.Daemon.Signal(syscall.SIGCONT)
 	_, rows := s.readOutages()
 	if len(rows) != 1 || !strings.Contains(rows[0], "Clients may have been affected") || strings.Contains(rows[0], "were") {
 		t.Errorf("want one row with a doubt, got %q", rows)
